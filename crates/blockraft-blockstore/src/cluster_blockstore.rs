@@ -17,7 +17,7 @@ pub struct ClusterBlockstore {
 }
 
 impl ClusterBlockstore {
-    /// The blocks of the cluster that `client` is connected to.
+    /// Creates a block store for the cluster that `client` is connected to.
     #[must_use]
     pub const fn new(client: Client) -> Self {
         Self { client }
@@ -37,7 +37,7 @@ impl ClusterBlockstore {
 
 impl Blockstore for ClusterBlockstore {
     async fn get<const S: usize>(&self, cid: &CidGeneric<S>) -> Result<Option<Vec<u8>>> {
-        // Nothing is stored under a hash that the cluster doesn't know.
+        // If the CID uses a hash function that the cluster doesn't support, the block can't be stored there.
         let Ok(cid) = Cid::try_from(cid) else { return Ok(None) };
         let found = self.client.get(&cid, Consistency::Confirmed).await;
         Ok(found.map_err(|error| failed(&error))?.map(|block| block.into_bytes().into()))
@@ -53,7 +53,7 @@ impl Blockstore for ClusterBlockstore {
     async fn remove<const S: usize>(&self, cid: &CidGeneric<S>) -> Result<()> {
         let Ok(cid) = Cid::try_from(cid) else { return Ok(()) };
         match self.client.delete(&cid).await {
-            // Nothing is stored for an identity CID.
+            // Removing an identity CID succeeds, because its bytes are in the CID and nothing is stored.
             Ok(_) | Err(DeleteError::Inline) => Ok(()),
             Err(error) => Err(failed(&error)),
         }
@@ -123,5 +123,5 @@ fn in_full(error: &(dyn StdError + 'static)) -> String {
 /// The maximum number of blocks in one batch of [`Blockstore::put_many_keyed`].
 const BATCH_BLOCKS: usize = 4_096;
 
-/// A batch is full once it has this many bytes.
+/// A batch of puts is sent once its blocks total at least this many bytes.
 const BATCH_BYTES: usize = 32 << 20;

@@ -2,7 +2,8 @@
 
 use clap::Command;
 
-/// Gives every `ls`, `list`, `rm` and `remove` below `command` its short or long form as an alias.
+/// Adds aliases to all subcommands of `command`, recursively, so that `ls` and `list`, and `rm` and `remove`, are
+/// interchangeable.
 pub(crate) fn with_aliases(command: Command) -> Command {
     let other = match command.get_name() {
         "ls" => "list",

@@ -1,4 +1,4 @@
-//! A running count of blocks on standard error.
+//! A progress line on standard error that counts blocks.
 
 use std::io::{self, IsTerminal};
 use std::time::Duration;
@@ -28,7 +28,7 @@ impl BlockCounter {
         self.line.set_message(format!("{what}: {blocks} blocks, {}, after {seconds} s", size::human(bytes)));
     }
 
-    /// Runs `print` while the line is hidden.
+    /// Hides the progress line while `print` runs, so that the two don't overwrite each other.
     pub(crate) fn suspend(&self, print: impl FnOnce()) {
         self.line.suspend(print);
     }

@@ -176,7 +176,7 @@ pub(crate) enum Command {
     },
 }
 
-/// All commands for users, with their aliases.
+/// Builds the clap definition of all user-facing commands, with their aliases.
 pub(crate) fn program() -> clap::Command {
     with_aliases(Cli::command())
 }
@@ -184,7 +184,7 @@ pub(crate) fn program() -> clap::Command {
 /// What the command line asks for.
 #[derive(Debug)]
 pub(crate) enum ParsedCommandLine {
-    /// A command for users.
+    /// Run a regular, user-facing command.
     Command(Box<Cli>),
     /// Write the man pages and completions into a new directory.
     Manual(PathBuf),
@@ -236,7 +236,8 @@ impl Cli {
             .fmt_fields(EscapingFieldFormatter)
             .with_env_filter(filter)
             .with_writer(|| StandardStream::Stderr)
-            // Reporting to standard error that writing to standard error failed would panic.
+            // Don't let `tracing` report its own write errors: printing them to a standard error that has just failed
+            // would panic.
             .log_internal_errors(false)
             .with_ansi(std::io::stderr().is_terminal())
             .init();
@@ -255,7 +256,7 @@ fn trace_filter(told: Option<&str>, otherwise: &str) -> EnvFilter {
     told.and_then(|told| EnvFilter::try_new(told).ok()).unwrap_or_else(|| EnvFilter::new(otherwise))
 }
 
-/// The hidden command for packagers.
+/// The name of the hidden subcommand with which packagers generate man pages and shell completions.
 const WRITE_MANUAL: &str = "write-manual";
 
 const COMPLETIONS_HELP: &str = "\

@@ -77,7 +77,7 @@ impl ConnectionArguments {
         Some(ClientConfig::load(&self.dir).ok()?.credentials.validity().ok()?.days_left())
     }
 
-    /// Whether the user named the node to ask first.
+    /// Whether the command line specifies which node to contact first.
     pub(crate) const fn names_a_node(&self) -> bool {
         self.node.is_some()
     }
@@ -87,7 +87,7 @@ impl ConnectionArguments {
         Some(ClientConfig::load(&self.dir).ok()?.credentials.authority_validity().ok()?.days_left())
     }
 
-    /// The client's certificate and key, and the trusted authorities.
+    /// The client's certificate and key, and the trusted CA certificates.
     pub(crate) fn credentials(&self) -> Result<Credentials, CommandError> {
         Ok(ClientConfig::load(&self.dir).map_err(|error| CommandError::load(&error))?.credentials)
     }
@@ -106,11 +106,11 @@ impl ConnectionArguments {
         self.id_of(member).await.map(Some)
     }
 
-    /// The id of a member. Only a name needs the cluster.
+    /// Resolves a member id or name to a node id. Contacts the cluster only to look up a name.
     pub(crate) async fn id_of(&self, member: &MemberIdOrName) -> Result<NodeId, CommandError> {
         match member {
             MemberIdOrName::Id(node) => Ok(*node),
-            // Boxed, or the future of every command would grow.
+            // Box this large future, so that it doesn't increase the size of every command's future.
             MemberIdOrName::Name(_) => member.among(&Box::pin(self.names()).await?),
         }
     }
@@ -155,17 +155,18 @@ impl ConnectionArguments {
         Ok(config)
     }
 
-    /// The configuration of the cluster that this process's command has used, if any.
+    /// The client configuration with which the current command connected to the cluster, if it did.
     pub(crate) fn config_in_use() -> Option<ClientConfig> {
         IN_USE.get()?.config().ok()
     }
 }
 
-/// A global suffices, since a process runs one command. Each command nests these arguments differently.
+/// The connection arguments of the current command. They are stored in a global because each command nests them
+/// differently, and a process runs only one command.
 static IN_USE: OnceLock<ConnectionArguments> = OnceLock::new();
 
 impl ConsistencyArgument {
-    /// The blocks of a cluster, for reads of files.
+    /// Pairs `client` with the selected read consistency, for reading files from the cluster.
     pub(crate) fn access(&self, client: &Client) -> ClientWithConsistency {
         ClientWithConsistency { client: client.clone(), consistency: self.get() }
     }
@@ -194,7 +195,8 @@ pub(crate) fn parse_path(text: &str) -> Result<ContentPath, String> {
         ParsePathError::Cid { text, .. } if text.starts_with("qm") && text.len() == CIDV0_LENGTH => {
             "this looks like a CIDv0 (Qm…) in lower case, but such CIDs are case-sensitive".to_owned()
         }
-        // Some words are valid multibase, and fail only as bytes.
+        // The text may be a reference name. Some ordinary words are valid multibase and fail only when their bytes are
+        // parsed, so those errors get the hint too.
         ParsePathError::Cid {
             source: source @ (ParseCidError::Text | ParseCidError::Varint | ParseCidError::Version { .. }),
             ..
@@ -209,7 +211,7 @@ pub(crate) fn parse_path(text: &str) -> Result<ContentPath, String> {
 
 /// Strips the byte order mark, spaces, quotes and line ends that lists and clipboards put around a CID or an address.
 ///
-/// The last name of a path stays as it is: names may end with a space, and macOS has files called `Icon\r`.
+/// The last component of a path isn't trimmed: file names may end with a space, and macOS has files called `Icon\r`.
 fn trimmed(text: &str) -> &str {
     let text = text.trim_start_matches(|letter: char| letter.is_whitespace() || letter == '\u{feff}');
     if text.starts_with(['"', '\'']) || text.contains("://") || !text.trim_start_matches("/ipfs/").contains('/') {

@@ -18,7 +18,7 @@ use crate::validity;
 /// The exit codes, ordered by precedence: of several results, the greatest wins.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum CliExitCode {
-    /// Done.
+    /// The command succeeded.
     #[default]
     Done,
     /// A block is absent.
@@ -31,7 +31,7 @@ pub(crate) enum CliExitCode {
     NoQuorum,
     /// No member of the cluster can be reached.
     Unreachable,
-    /// An outcome is unknown.
+    /// The outcome of a request is unknown: it may or may not have taken effect.
     Unknown,
     /// The node was removed from its cluster.
     Removed,
@@ -39,7 +39,8 @@ pub(crate) enum CliExitCode {
     RolledBack,
     /// The command line is invalid.
     Usage,
-    /// The reader of the output has closed the pipe: the code that a shell reports for a program ended by SIGPIPE.
+    /// The reader of the output has closed the pipe. Uses the code that a shell reports for a program killed by
+    /// SIGPIPE.
     ClosedPipe,
 }
 
@@ -47,11 +48,11 @@ pub(crate) enum CliExitCode {
 #[derive(Debug)]
 pub(crate) struct CommandError {
     pub(crate) exit: CliExitCode,
-    /// The attempted operation, its object, and the cause.
+    /// The error message: which operation failed, on what, and why.
     pub(crate) message: String,
     /// What the user can do next.
     pub(crate) hint: Option<String>,
-    /// The cause, if members were reached and none carried out the request in time.
+    /// The underlying timeout error, if members were reachable but none carried out the request in time.
     pub(crate) timeout: Option<Unavailable>,
 }
 
@@ -60,17 +61,17 @@ impl CommandError {
         Self { exit, message: message.into(), hint: None, timeout: None }
     }
 
-    /// Records the error that the message describes.
+    /// Records whether `error`, the cause of this failure, is a request timeout.
     pub(crate) fn caused_by(self, error: &(dyn Error + 'static)) -> Self {
         Self { timeout: timeout_behind(error).cloned(), ..self }
     }
 
-    /// A failed attempt, with all causes of the error.
+    /// Creates the error for a failed operation. The message consists of `attempt`, `error` and all its causes.
     pub(crate) fn failed(attempt: impl fmt::Display, error: &(dyn Error + 'static)) -> Self {
         Self::new(CliExitCode::Failed, format!("{attempt}: {}", causes(error))).caused_by(error)
     }
 
-    /// Contradictory arguments.
+    /// Creates a usage error, such as for contradictory arguments.
     pub(crate) fn usage(message: impl Into<String>) -> Self {
         Self::new(CliExitCode::Usage, message)
     }
@@ -92,7 +93,7 @@ impl CommandError {
         }
     }
 
-    /// A failed command about certificates.
+    /// Creates the error for a failed certificate operation.
     pub(crate) fn certificate(error: &CertificateError) -> Self {
         let failure = Self::failed("working with certificates", error);
         match error {
@@ -130,10 +131,10 @@ impl CommandError {
     }
 }
 
-/// The cause of `error`, if members were reached and none carried out the request in time.
+/// Finds the timeout among the causes of `error`: members were reachable, but none carried out the request in time.
 pub(crate) fn timeout_behind<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a Unavailable> {
     let unavailable = internal::causes(error).find_map(|cause| match cause.downcast_ref() {
-        // `BucketError` needs a special case. All other errors have the `Unavailable` as their source.
+        // Unlike other errors, `BucketError` doesn't expose its `Unavailable` as a source, so match it explicitly.
         Some(BucketError::Unavailable(unavailable)) => Some(unavailable),
         _ => cause.downcast_ref(),
     });

@@ -10,7 +10,8 @@ use blockraft_files::{AbsentBlock, CatError, ResolvePathError};
 
 use crate::exit::{CliExitCode, CommandError, of_unavailable};
 
-/// The error for a failed attempt. The first recognised cause determines the exit code and the hint.
+/// Creates the command error for a failed file or DAG operation. The first recognised cause in the error chain
+/// determines the exit code and the hint.
 pub(crate) fn file_failure(attempt: impl std::fmt::Display, error: &(dyn Error + 'static)) -> CommandError {
     let mut failure = CommandError::failed(attempt, error);
     let mut next = Some(error);

@@ -1,4 +1,4 @@
-//! The import that protects added DAGs, and the reports on their pins and reference.
+//! Protects newly added DAGs with an import, then pins them, updates their reference and reports the results.
 
 use blockraft_blocks::Cid;
 use blockraft_client::{Client, DagError, Import, PinOptions, PinOutcome, PinSet};
@@ -13,12 +13,12 @@ use crate::exit::{CliExitCode, CommandError, causes, of_dag};
 use crate::output::Output;
 use crate::versions::StagingPin;
 
-/// Blocks that are being put and will be pinned.
+/// An open import for blocks that are being put and will then be pinned.
 #[derive(Debug)]
 pub(crate) struct ImportSession {
     client: Client,
     import: blockraft_files::PinningImport<PinSet>,
-    /// The reference that gets the root, once the root is pinned.
+    /// The name of the reference to point at the DAG's root once that root is pinned.
     reference: Option<String>,
     staging: StagingPin,
     /// The name and the expiry of the pins, if the user gave either.
@@ -26,7 +26,8 @@ pub(crate) struct ImportSession {
 }
 
 impl ImportSession {
-    /// Opens an import before the first put. `keep` is a new number of versions for the reference.
+    /// Opens an import; call this before the first put. `keep`, if given, changes how many versions the reference keeps
+    /// pinned.
     pub(crate) async fn begin(
         client: &Client,
         reference: Option<String>,
@@ -51,7 +52,7 @@ impl ImportSession {
         Ok(Self { client: client.clone(), import, reference: None, staging: StagingPin::default(), terms })
     }
 
-    /// Leaves the reference unchanged, because not everything was stored.
+    /// Cancels the planned update of the reference. Called when some of the content couldn't be stored.
     pub(crate) fn leave_reference(&mut self, output: &Output) {
         if let Some(name) = self.reference.take() {
             output.complain(format_args!("the reference {} wasn't changed", escaped(name)));
@@ -66,7 +67,7 @@ impl ImportSession {
     /// Pins the roots, and moves the reference. A failed pin is reported, and its blocks stay without a pin.
     pub(crate) async fn pin(self, roots: &[Cid], output: &Output) -> CliExitCode {
         let mut exit = CliExitCode::Done;
-        // Roots that the reference won't take get plain pins.
+        // The reference is updated only if there is exactly one root. In all other cases the roots get ordinary pins.
         let staging = if self.reference.is_some() && roots.len() == 1 { self.staging } else { StagingPin::default() };
         let expires = self.terms.as_ref().and_then(|(_, expires)| *expires);
         let (set, options) = match self.terms {

@@ -18,7 +18,8 @@ use tracing::info;
 
 use crate::exit::{CliExitCode, CommandError};
 
-/// Makes these signals terminate the first process of a container, which the kernel exempts from their default action.
+/// Makes `signals` terminate the process even if it is PID 1 in a container, where the kernel skips their default
+/// action.
 pub(crate) fn exit_first_process_at(signals: &[i32]) -> Result<(), CommandError> {
     if std::process::id() == 1 {
         for &number in signals {
@@ -98,7 +99,7 @@ fn listen() -> io::Result<oneshot::Receiver<i32>> {
             // `timeout` and some shells send one interruption twice: to the process, and to its group.
             sleep(ECHO_TIME).await;
             IS_FATAL.store(true, Ordering::SeqCst);
-            // The command may be blocked, for example by a full pipe.
+            // Limit the time for cleanup, then exit anyway: the command may be blocked, for example on a full pipe.
             sleep(CLEAN_UP_TIME_MAX).await;
         }
         die(signal)
@@ -106,7 +107,8 @@ fn listen() -> io::Result<oneshot::Receiver<i32>> {
     Ok(signalled)
 }
 
-/// A bit for each signal that has to stay ignored, as under `nohup` or in a script's background job. Linux only.
+/// Returns the bit mask of signals that the process must keep ignoring, as under `nohup` or in a script's background
+/// job. Linux only.
 fn ignored_signals() -> u64 {
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
@@ -115,7 +117,7 @@ fn ignored_signals() -> u64 {
 }
 
 fn die(signal: i32) -> ! {
-    // The first process of a container is immune to its own signals.
+    // PID 1 in a container can't kill itself with a signal, so it skips this and exits with the equivalent code.
     if std::process::id() != 1 {
         let _unknown_signal = emulate_default_handler(signal);
     }
@@ -125,11 +127,11 @@ fn die(signal: i32) -> ! {
 /// Whether a signal terminates the process immediately, because no command needs to clean up.
 static IS_FATAL: LazyLock<Arc<AtomicBool>> = LazyLock::new(|| Arc::new(AtomicBool::new(true)));
 
-/// The one client of a command that opens imports.
+/// The client through which the current command opens imports. A signal waits for those imports to end.
 static IMPORTER: OnceLock<Client> = OnceLock::new();
 
 /// A second signal within this time is treated as a duplicate of the first.
 const ECHO_TIME: Duration = Duration::from_millis(200);
 
-/// Slightly longer than a client waits for its imports to end.
+/// The maximum time for cleanup after a signal. Slightly longer than a client waits for its imports to end.
 const CLEAN_UP_TIME_MAX: Duration = Duration::from_secs(6);

@@ -28,13 +28,13 @@ pub(crate) fn explain(program: &Command, line: &[OsString], refusal: &Error) -> 
     Some(error)
 }
 
-/// The longest command of the table that `words` begin with, and the advice.
+/// Finds the longest `ipfs` command in the hint table that is a prefix of `words`, and returns it with its advice.
 fn command_advice(words: &[&str]) -> Option<(&'static str, &'static str)> {
     let rows = COMMANDS.iter().flat_map(|(commands, advice)| commands.split(", ").map(|command| (command, *advice)));
     rows.filter(|(command, _)| begins_with(words, command)).max_by_key(|(command, _)| command.len())
 }
 
-/// The argument that clap didn't expect, and the advice.
+/// Returns the argument that clap rejected as unexpected, with the advice for it from the hint table.
 fn argument_advice<'a>(words: &[&str], refusal: &'a Error) -> Option<(&'a str, &'static str)> {
     let (ErrorKind::UnknownArgument, ContextValue::String(typed)) =
         (refusal.kind(), refusal.get(ContextKind::InvalidArg)?)

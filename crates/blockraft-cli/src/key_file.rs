@@ -34,7 +34,7 @@ pub(crate) fn write(key: &PrivateKey, path: &Path) -> Result<(), CommandError> {
         .map_err(|error| CommandError::failed(format_args!("writing {}", path.display()), &error))
 }
 
-/// Refuses to print a key if standard output is unsuitable for one.
+/// Fails if a private key must not be printed: standard output is a terminal, or the format is JSON.
 pub(crate) fn check_stdout(format: OutputFormat) -> Result<(), CommandError> {
     let reason = match format {
         OutputFormat::Json => "a private key can't be printed as JSON",
@@ -55,7 +55,8 @@ pub(crate) fn restrict_stdout() -> Result<(), CommandError> {
     let restrict = || {
         let file = File::from(io::stdout().as_fd().try_clone_to_owned()?);
         let found = file.metadata()?;
-        // Only the owner can change the mode, and under `sudo -u` the file belongs to the shell's user.
+        // Change the mode only if other users have access. Only the file's owner may change it, and under `sudo -u` the
+        // file belongs to the shell's user.
         let is_exposed = found.is_file() && found.permissions().mode() & 0o077 != 0;
         if is_exposed { file.set_permissions(Permissions::from_mode(0o600)) } else { Ok(()) }
     };

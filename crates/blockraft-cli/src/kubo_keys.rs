@@ -33,17 +33,17 @@ pub(crate) struct KuboKeys {
     peer_id: Option<MemberIdOrName>,
 }
 
-/// The cluster's keys, and what this run may do with them.
+/// The destination of a key migration: the cluster's keys, and whether this run may add to them.
 struct KeyDestination {
     set: KeySet,
     effect: MigrationRunMode,
     /// An error, with the reason, if this client can't store keys.
     permission: Result<(), &'static str>,
-    /// The names of the keys that this run has stored, or would have, by IPNS name.
+    /// Maps the IPNS name of each key that this run has stored (or, in a dry run, would store) to the key's name.
     added: BTreeMap<String, String>,
 }
 
-/// A key of the repository.
+/// A private key read from the Kubo repository.
 struct KuboKey {
     /// The IPNS name.
     id: String,
@@ -56,7 +56,7 @@ impl KuboKeys {
         self.keys.as_deref()
     }
 
-    /// Stores the keys, if asked, and prints a line for each.
+    /// Migrates the Kubo repository's keys if `--keys` was given, and prints one result line per key.
     pub(crate) async fn bring(
         &self,
         effect: MigrationRunMode,
@@ -103,8 +103,8 @@ impl KuboKey {
     }
 }
 
-/// The names and files of the keys, in order. A file is named `key_` and the key's name in base 32, or in old repositories
-/// like the key.
+/// Lists the name and file of each key in Kubo's keystore, sorted. A file name is `key_` followed by the key's name in
+/// base 32; old repositories use the plain key name.
 fn keystore(repository: &Path) -> io::Result<Vec<(String, PathBuf)>> {
     let mut files = Vec::new();
     for entry in fs::read_dir(repository.join("keystore"))? {
@@ -120,7 +120,7 @@ fn keystore(repository: &Path) -> io::Result<Vec<(String, PathBuf)>> {
     Ok(files)
 }
 
-/// The key of Kubo's peer id. No error quotes the file.
+/// Reads the private key behind Kubo's peer id from its config file. Error messages never quote the file's contents.
 fn identity(config: PathBuf) -> Result<KuboKey, String> {
     let read = File::open(&config).and_then(|file| text::read(file, CONFIG_BYTES_MAX));
     let read = read.map_err(|error| format!("reading {}: {error}", config.display()))?;
@@ -131,7 +131,7 @@ fn identity(config: PathBuf) -> Result<KuboKey, String> {
     KuboKey::new(private.ok_or_else(|| format!("Identity.PrivKey in {path} is not a key in base64"))?, config)
 }
 
-/// The word for a key's outcome, or the reason why the key wasn't migrated.
+/// The result of migrating one key: a status word to print, or the reason why the key wasn't migrated.
 type KeyOutcome = Result<&'static str, String>;
 
 async fn store(target: &mut KeyDestination, name: &str, key: &KuboKey) -> KeyOutcome {
@@ -163,13 +163,14 @@ async fn store(target: &mut KeyDestination, name: &str, key: &KuboKey) -> KeyOut
     }
 }
 
-/// Makes a key from elsewhere the peer key of `member`, by the same rules as Kubo's.
+/// Makes a key that doesn't come from a Kubo repository the peer key of `member`, with the same checks as for Kubo's
+/// peer key.
 pub(crate) async fn store_peer_key(set: KeySet, member: NodeId, id: String, private: PrivateKey) -> Result<(), String> {
     let target = KeyDestination { set, effect: MigrationRunMode::Move, permission: Ok(()), added: BTreeMap::new() };
     store_own(&target, Some(member), &KuboKey { id, private, file: PathBuf::new() }).await.map(drop)
 }
 
-/// Gives the key to `member`, once every other member is known to have another peer id.
+/// Makes `key` the peer key of `member`, after checking that no other member has the same peer id.
 async fn store_own(target: &KeyDestination, member: Option<NodeId>, key: &KuboKey) -> KeyOutcome {
     let set = &target.set;
     let list = target.set.list();
@@ -194,7 +195,7 @@ async fn store_own(target: &KeyDestination, member: Option<NodeId>, key: &KuboKe
     }
 }
 
-/// A member without a swarm needs no key.
+/// Fails if a request to any member failed. Members whose swarm is disabled are ignored, since they need no keys.
 fn all_reached<'a>(mut errors: impl Iterator<Item = &'a SwarmError>) -> Result<(), String> {
     let error = errors.find(|error| !matches!(error, SwarmError::Failed { fault: SwarmFailureKind::Off, .. }));
     error.map_or(Ok(()), |error| Err(format!("{}; afterwards, repeat the command", causes(error))))
@@ -223,7 +224,7 @@ fn print(
     Ok(if error.is_some() { CliExitCode::Failed } else { CliExitCode::Done })
 }
 
-/// The message for a migration without `--keys`.
+/// The warning that keys aren't migrated, shown when `--keys` isn't given.
 pub(crate) const LEFT_BEHIND: &str =
     "IPNS keys and the peer id are migrated only with `blockraft import --keys REPOSITORY --peer-id MEMBER`";
 

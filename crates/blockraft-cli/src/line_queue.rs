@@ -35,22 +35,24 @@ pub(crate) struct DroppedLineReporting {
 
 struct QueueState {
     lines: VecDeque<Vec<u8>>,
-    /// Includes the line that is being written.
+    /// The total size of the queued lines, including the line that is being written.
     bytes: usize,
-    /// Set at the limit and cleared at half of it, so that a slow reader sees a few gaps instead of many.
+    /// Whether new lines are dropped. Set when the queue reaches its size limit and cleared at half the limit, so that
+    /// a slow reader sees a few gaps instead of many.
     is_full: bool,
     unreported: u64,
     pushed: u64,
     written: u64,
-    /// When the writer last finished a line, or got one while idle.
+    /// When the writer thread last made progress: it finished a line, or received one while idle.
     moved_at: Instant,
-    /// How long callers may still wait for their lines, and when that was last reset.
+    /// The remaining time that all callers together may wait for their lines to be written. `wait_reset_at` is when
+    /// this budget was last reset.
     wait_left: Duration,
     wait_reset_at: Instant,
 }
 
 impl LineQueue {
-    /// The queue holds at most `bytes_max` and one more line.
+    /// Creates the queue and starts its writer thread. The queue holds at most `bytes_max` bytes plus one line.
     pub(crate) fn start(
         output: impl Write + Send + 'static,
         try_write: TryWrite,
@@ -88,7 +90,8 @@ impl LineQueue {
             return (self.losses.count)();
         }
         if state.written == state.pushed {
-            // This saves two thread switches per line. Only the thread reports losses.
+            // The queue is empty, so try to write directly, which saves two thread switches per line. Skip this if lost
+            // lines are unreported, because only the writer thread reports them.
             if state.unreported == 0 {
                 line = line.get((self.try_write)(line)..).unwrap_or_default();
             }
@@ -131,7 +134,7 @@ impl LineQueue {
         loop {
             let line = self.next_line();
             let is_written = output.write_all(&line).and_then(|()| output.flush()).is_ok();
-            // Before the line counts as written, so that `drain` waits for the report too.
+            // Report lost lines before marking this line as written, so that `drain` also waits for the report.
             if let lost @ 1.. = self.release(line.len(), is_written) {
                 (self.losses.report)(lost);
             }
@@ -165,7 +168,8 @@ impl LineQueue {
     }
 }
 
-/// Well below an election timeout, since the consensus loop logs too.
+/// The maximum total time that callers wait for their lines per `WAIT_PERIOD`. Well below an election timeout, since
+/// the consensus loop logs too.
 const WAIT_MAX: Duration = Duration::from_millis(50);
 
 const WAIT_PERIOD: Duration = Duration::from_secs(1);

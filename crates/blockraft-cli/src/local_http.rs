@@ -46,7 +46,7 @@ impl HttpPorts {
     }
 }
 
-/// One port for each node, beginning with the value of `flag`.
+/// Returns one port per node, counting up from `first`, which the user gave with the option `flag`.
 pub(crate) fn successive(flag: &str, first: u16, nodes: usize) -> Result<RangeInclusive<u16>, CommandError> {
     let last = u16::try_from((usize::from(first) + nodes).saturating_sub(1));
     last.map(|last| first..=last)

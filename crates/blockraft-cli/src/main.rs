@@ -66,7 +66,7 @@ fn main() -> ExitCode {
     let mut output = Output::new(cli.format());
     let serves = matches!(cli.command, Command::Serve(_));
     let ended = run(cli, &mut output).and_then(|exit| output.flush().map(|()| exit));
-    // A full queue would drop the final error.
+    // Drain the output queues first: a full queue would drop the final error message.
     streams::drain();
     let exit = ended.unwrap_or_else(|failure| {
         output.report(&failure);
@@ -84,13 +84,14 @@ fn write_manual(dir: &Path) -> ExitCode {
 }
 
 fn run(cli: Cli, output: &mut Output) -> Result<exit::CliExitCode, CommandError> {
-    // The first three commands handle the other signals themselves.
+    // `serve`, `dev` and `bench` install their own handlers for the signals that are omitted here.
     exit_first_process_at(match cli.command {
         Command::Serve(_) | Command::Dev(_) => &[],
         Command::Bench(_) => &[SIGHUP, SIGTERM],
         _ => &[SIGHUP, SIGINT, SIGTERM],
     })?;
-    // These commands report unknown environment variables together with the node's settings.
+    // Warn of unknown environment variables here, except for the commands that report them together with the node's
+    // settings.
     if !matches!(cli.command, Command::Serve(_) | Command::Config(ConfigCommand::Show(_) | ConfigCommand::Check(_))) {
         unknown_variables().iter().for_each(|warning| output.warn(warning));
     }
@@ -157,7 +158,8 @@ fn run(cli: Cli, output: &mut Output) -> Result<exit::CliExitCode, CommandError>
     if waits {
         close_stores(runtime);
     } else {
-        // A thread that reads standard input may block for ever, and no remaining task matters.
+        // Don't wait for the runtime's threads: one that reads standard input may block for ever, and no remaining task
+        // matters.
         runtime.shutdown_background();
     }
     ended
@@ -165,7 +167,8 @@ fn run(cli: Cli, output: &mut Output) -> Result<exit::CliExitCode, CommandError>
 
 /// Lets the node's last tasks close their stores before the process exits, unless a disk hangs.
 ///
-/// The stores close while the runtime is dropped. The drop happens in a thread of its own, which can be left behind.
+/// The stores close while the runtime is dropped. The drop runs on a separate thread, which is abandoned after a
+/// timeout.
 fn close_stores(runtime: Runtime) {
     let (closed, until_closed) = mpsc::channel::<()>();
     thread::spawn(move || {

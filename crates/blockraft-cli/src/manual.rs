@@ -49,7 +49,8 @@ fn write_pages(command: &Command, dir: &Path) -> io::Result<()> {
     command.get_subcommands().try_for_each(|command| write_pages(command, dir))
 }
 
-/// The examples and tables below a command's help depend on their line breaks, which a man page keeps only on request.
+/// Renders the examples and tables that follow a command's help, preserving their line breaks, which a man page would
+/// otherwise reflow.
 fn render_notes(notes: &str, page: &mut Vec<u8>) -> io::Result<()> {
     let mut section = Roff::default();
     section.control("SH", ["NOTES"]).control("nf", []);

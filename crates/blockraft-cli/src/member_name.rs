@@ -46,7 +46,7 @@ impl FromStr for MemberIdOrName {
     }
 }
 
-/// All names with their ids in one line, if there are any.
+/// Formats all member names with their ids as one line; `None` if no member has a name.
 pub(crate) fn legend(names: &MemberNames) -> Option<String> {
     let pairs: Vec<_> = names.members().map(|(name, node)| format!("{name} is node {node}")).collect();
     (!pairs.is_empty()).then(|| pairs.join(", "))

@@ -70,7 +70,8 @@ pub(crate) async fn run(
     Box::pin(kubo::run(copier, &rpcs, pins, keys, output)).await
 }
 
-/// The error for an address that isn't a URL. It doesn't quote the address, which may contain a password.
+/// Returns the error for a `--from` address that isn't a URL. The message doesn't quote the address, which may contain
+/// a password.
 fn other_address(from: &str) -> Option<CommandError> {
     let as_url = "write the address as a URL, such as http://127.0.0.1:5001";
     let has_port = |(_, port): (&str, &str)| port.parse::<u16>().is_ok();

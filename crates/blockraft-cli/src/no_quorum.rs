@@ -12,7 +12,8 @@ use crate::connection::ConnectionArguments;
 use crate::exit::{CliExitCode, CommandError};
 use crate::output::Output;
 
-/// Passes on the result of a command. If the cluster accepts no writes, the last error says why, and what to do.
+/// Returns a command's result. If the command timed out because the cluster accepts no writes, returns an error that
+/// says why and what to do instead.
 pub(crate) async fn explain(
     ended: Result<CliExitCode, CommandError>,
     output: &Output,
@@ -46,7 +47,8 @@ fn explained(exit: CliExitCode, failure: Option<CommandError>, verdict: &HealthV
     CommandError::new(exit, message).hint(hints.join(". "))
 }
 
-/// Omits the list of members, which would blame the members that are up, since they are the ones that timed out.
+/// Returns the error message without its list of member failures. That list would blame the members that are up, since
+/// they are the ones that timed out.
 fn without_members(failure: &CommandError) -> String {
     let Some(timeout) = &failure.timeout else { return failure.message.clone() };
     match failure.message.split_once(&timeout.to_string()) {
@@ -55,7 +57,8 @@ fn without_members(failure: &CommandError) -> String {
     }
 }
 
-/// The user has already waited for the command's own timeout.
+/// The timeout for each member's response. It is short because the user has already waited for the command's own
+/// timeout.
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(2);
 const VERDICT_TIMEOUT: Duration = Duration::from_secs(8);
 

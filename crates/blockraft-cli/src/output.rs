@@ -92,7 +92,8 @@ impl Output {
         let _nobody_reads = writeln!(StandardStream::Stderr, "warning: {}", visible(message));
     }
 
-    /// Reports the failure of one item, and returns its exit code. Fails if the other items would fail too.
+    /// Reports the failure of one item, and returns its exit code so that the command can continue. Returns the error
+    /// instead if the remaining items would fail too.
     pub(crate) fn skip(&mut self, failure: CommandError) -> Result<CliExitCode, CommandError> {
         if matches!(failure.exit, CliExitCode::Unreachable | CliExitCode::ClosedPipe) {
             return Err(failure);
@@ -114,7 +115,8 @@ impl Output {
     }
 }
 
-/// The same value, with JSON escapes for hidden characters. In compact JSON, only strings can hold them.
+/// Replaces invisible characters in `json` with JSON escapes. The value stays the same, because in compact JSON only
+/// strings can contain such characters.
 pub(crate) fn visible_json(json: &str) -> String {
     replace_hidden(json, |letter| match *letter.encode_utf16(&mut [0; 2]) {
         [high, low] => format!("\\u{high:04x}\\u{low:04x}"),
@@ -122,7 +124,8 @@ pub(crate) fn visible_json(json: &str) -> String {
     })
 }
 
-/// Escapes hidden characters, since errors quote their input. Line ends and tabs stay, so names still need [`escaped`].
+/// Escapes invisible characters, since error messages quote user input. Line breaks and tabs are kept, so names still
+/// need [`escaped`].
 fn visible(text: impl Display) -> String {
     let escape =
         |letter| if matches!(letter, '\n' | '\t') { String::from(letter) } else { escaped(letter).to_string() };

@@ -35,13 +35,14 @@ impl OutputStream {
             let message = format!("writing {}: it is a block device", escaped(path.display()));
             return Err(CommandError::new(CliExitCode::Failed, message).hint(FORCE_HINT));
         }
-        // The shell has already emptied the file behind a descriptor, unless the user wrote `>>`.
+        // Open a redirected regular file in append mode: the shell has already truncated it, unless the user wrote
+        // `>>`.
         let file = File::options().write(true).append(kind.is_file()).open(path);
         let file = file.map_err(|error| unwritten(path, &error))?;
         Ok(Some(Self::Opened { file, path: path.to_owned() }))
     }
 
-    /// Standard output, unless JSON goes there.
+    /// Opens standard output as the download's output. Fails with `--json`, which prints its results there.
     pub(crate) fn stdout(format: OutputFormat) -> Result<Self, CommandError> {
         match format {
             OutputFormat::Text => Ok(Self::Stdout),
@@ -77,5 +78,5 @@ pub(crate) fn unwritten(path: &Path, error: &io::Error) -> CommandError {
 
 pub(crate) const FORCE_HINT: &str = "replace it with --force, or specify another path with --output";
 
-/// The links to a process's open files.
+/// Paths that refer to a process's open file descriptors.
 const DESCRIPTORS: [&str; 4] = ["/dev/stdout", "/dev/stderr", "/dev/fd", "/proc/self/fd"];

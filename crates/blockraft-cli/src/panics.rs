@@ -30,7 +30,7 @@ pub(crate) fn first() -> oneshot::Receiver<String> {
         streams::drain();
         let Some(teller) = teller.lock().take() else { return };
         let location = panic.location().map_or_else(String::new, |location| format!(" at {location}"));
-        // After the node has stopped, the receiver is gone.
+        // Ignore a send error: the receiver is dropped once the node has stopped.
         let _ = teller.send(format!("the thread {name} panicked{location}"));
     }));
     first

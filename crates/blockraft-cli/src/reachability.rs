@@ -17,7 +17,7 @@ pub(crate) struct MemberReachability {
 }
 
 impl MemberReachability {
-    /// The items to request, until no member can be reached any more.
+    /// Iterates over `items`, and stops early once no member is reachable.
     pub(crate) fn while_reachable<'a, T>(&'a self, items: &'a [T]) -> impl Stream<Item = &'a T> {
         stream::iter(items).take_while(|_| core::future::ready(!self.lost.load(Ordering::Relaxed))).inspect(|_| {
             self.asked.fetch_add(1, Ordering::Relaxed);

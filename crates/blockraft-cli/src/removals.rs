@@ -40,7 +40,7 @@ impl PinRemovals {
         found
     }
 
-    /// Names the pins that no longer exist.
+    /// Tells the user which of the pins read before the change no longer exist.
     pub(crate) async fn report(mut self, client: &Client, output: &Output) {
         for (root, before) in self.before {
             let Some(mut left) = pins_of(client, &root).await else {
@@ -48,7 +48,8 @@ impl PinRemovals {
                 break;
             };
             for NamedPin { extent, name, .. } in before {
-                // Several owners can use one name, so each remaining pin accounts for only one earlier pin.
+                // Match remaining pins to earlier pins one to one, because several owners can have pins with the same
+                // name.
                 if let Some(index) = left.iter().position(|pin| pin.extent == extent && pin.name == name) {
                     left.swap_remove(index);
                     continue;
@@ -70,7 +71,7 @@ impl PinRemovals {
         let most = usize::from(client.kept_versions(name).await.ok()?.in_force);
         let mut search = PinSearch::default();
         search.text = format!("{VERSION_PINS}{name}");
-        // Usually the reference's own history has all versions, and no search through all pins is needed.
+        // Look in the reference's history first. It usually lists all versions, which avoids a search through all pins.
         let reference = if most == 0 { None } else { client.reference(name, Consistency::Linearizable).await.ok()? };
         let Some(reference) = reference else { return Some(()) };
         for setting in [&reference.current].into_iter().chain(&reference.history) {
@@ -129,5 +130,6 @@ async fn pins_of(client: &Client, root: &Cid) -> Option<Vec<NamedPin>> {
     Some(pins)
 }
 
-/// Limits the time and memory that a remark may cost.
+/// The maximum number of pages of pins to read. Limits the time and memory spent on telling the user which pins were
+/// removed.
 const PAGES_MAX: usize = 100;

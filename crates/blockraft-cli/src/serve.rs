@@ -21,7 +21,7 @@ use tracing::{info, warn};
 pub struct ServeOptions {
     /// The node's data directory, or the parent directory that was created when a single node was bootstrapped.
     pub data_dir: PathBuf,
-    /// What to do without a data directory.
+    /// What to do if the data directory doesn't exist.
     pub missing: MissingDataDirAction,
     /// The configuration file; by default the data directory's own, if present.
     pub config: Option<PathBuf>,
@@ -36,8 +36,8 @@ pub struct ServeOptions {
 pub enum MissingDataDirAction {
     /// Refuse to start: a member that lost its directory must not come back under its old id.
     Refuse,
-    /// Bootstrap a single-node cluster. Only for a user who named no directory or asked for a new node: a single node
-    /// has no votes that other members rely on.
+    /// Bootstrap a single-node cluster. Used only if the user gave no directory or asked for a new node. This is safe
+    /// because no other member relies on a single node's votes.
     InitSingleNode,
 }
 
@@ -102,8 +102,8 @@ pub async fn run_server(builder: ServerBuilder, ready: impl FnOnce(&StartedNode)
     run_showing(builder, |server| ready(&server.into()), || ()).await
 }
 
-/// As [`run_server`], but `ready` sees the whole server. `before_exit` runs if a signal ends the process during the
-/// start.
+/// As [`run_server`], but `ready` receives the `Server` itself. `before_exit` runs if a signal terminates the process
+/// during startup.
 #[doc(hidden)]
 pub async fn run_showing(
     builder: ServerBuilder,

@@ -9,7 +9,8 @@ use serde_json::{Map, Value, json};
 pub(crate) fn object<'a>(stages: impl IntoIterator<Item = (&'a String, &'a Histogram)>) -> Value {
     let of_stage = |(stage, times): (&String, &Histogram)| {
         let [median, slowest] = [0.5, 0.99].map(|share| ms(times.quantile(share)));
-        // Not rounded by `ms`: the shortest steps are less than a hundredth of a millisecond apart.
+        // Don't round the histogram boundaries with `ms`: the lowest ones are less than a hundredth of a millisecond
+        // apart.
         let bucket = |(end, count): (Duration, u64)| json!({ "up_to_ms": end.as_nanos() as f64 / 1e6, "count": count });
         let histogram: Vec<Value> = times.buckets().map(bucket).collect();
         (

@@ -31,15 +31,16 @@ pub(crate) fn start_queues() -> io::Result<()> {
     Ok(())
 }
 
-/// Works for sockets and, since Linux 6.4, for pipes. `O_NONBLOCK` is no alternative, because it would also affect other
-/// processes that share the output.
+/// Returns a function that writes to `output` without blocking. It works for sockets and, since Linux 6.4, for pipes.
+/// `O_NONBLOCK` can't be used, because it would also affect other processes that share the output.
 #[cfg(target_os = "linux")]
 fn try_write(output: impl AsFd + Send + Sync + 'static) -> TryWrite {
     use rustix::fs::{FileType, fstat};
     use rustix::io::{ReadWriteFlags, pwritev2};
 
     const CURRENT_OFFSET: u64 = u64::MAX;
-    // Despite the flag, a write to a file waits for other writers of the descriptor, and for a frozen file system.
+    // Write directly only to pipes and sockets: even a non-blocking write to a file waits for other writers of the
+    // descriptor, and for a frozen file system.
     let is_stream = |kind| matches!(kind, FileType::Fifo | FileType::Socket | FileType::CharacterDevice);
     if !fstat(&output).is_ok_and(|stat| is_stream(FileType::from_raw_mode(stat.st_mode))) {
         return Box::new(|_| 0);
@@ -62,7 +63,7 @@ pub(crate) fn drain() {
     }
 }
 
-/// As [`drain`] for standard error, but short enough for a node that is running.
+/// As [`drain`], but only for standard error, and with a timeout short enough not to stall a running node.
 pub(crate) fn drain_briefly() {
     if let Some(queues) = QUEUES.get() {
         queues.stderr.drain(BRIEF_DRAIN_TIME_MAX);

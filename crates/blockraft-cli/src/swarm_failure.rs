@@ -38,7 +38,7 @@ pub(crate) fn exit_of(error: &SwarmError) -> CliExitCode {
     }
 }
 
-/// `node 1`, or `nodes 1, 2`.
+/// Formats node ids as `node 1` or `nodes 1, 2`.
 pub(crate) fn nodes(nodes: &[NodeId]) -> String {
     let ids: Vec<String> = nodes.iter().map(NodeId::to_string).collect();
     format!("node{} {}", if ids.len() == 1 { "" } else { "s" }, ids.join(", "))

@@ -8,9 +8,9 @@ use tokio::runtime::Builder;
 /// The value of `serve --threads`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ThreadCount {
-    /// One thread on up to two cores, otherwise a worker for each core.
+    /// A single thread on machines with up to two cores, otherwise one worker per core.
     Auto,
-    /// All tasks share the main thread, also the consensus loop.
+    /// All tasks, including the consensus loop, run on the main thread.
     One,
     /// At least two workers, and a separate thread for the consensus loop.
     Workers(usize),
@@ -30,8 +30,8 @@ impl ThreadCount {
     pub(crate) fn builder(self) -> Builder {
         match self {
             Self::Auto if thread::available_parallelism().map_or(1, NonZero::get) > 2 => Builder::new_multi_thread(),
-            // The catalog, the log and the stores have their own threads. So with two cores, none is free for a second
-            // worker, and waking a worker for each datagram costs more than the worker contributes.
+            // Use a single thread on up to two cores. The catalog, the log and the stores have their own threads, so no
+            // core is free for a second worker, and waking one for each datagram costs more than it gains.
             Self::Auto | Self::One => Builder::new_current_thread(),
             Self::Workers(workers) => {
                 let mut builder = Builder::new_multi_thread();
@@ -42,5 +42,6 @@ impl ThreadCount {
     }
 }
 
-/// The runtime starts all workers at once, so a mistyped number could use up the threads of the system.
+/// The maximum value of `--threads`. The runtime starts all workers at once, so a mistyped number could exhaust the
+/// system's threads.
 const WORKERS_MAX: usize = 1_024;

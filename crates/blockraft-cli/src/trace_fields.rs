@@ -6,7 +6,7 @@ use blockraft_input::escape::escaped;
 use tracing_subscriber::field::RecordFields;
 use tracing_subscriber::fmt::format::{DefaultFields, FormatFields, Writer};
 
-/// The default format of fields, escaped.
+/// Formats tracing fields like the default formatter, but escapes the text.
 pub(crate) struct EscapingFieldFormatter;
 
 impl<'a> FormatFields<'a> for EscapingFieldFormatter {

@@ -14,7 +14,7 @@ pub(crate) fn in_words(days_left: i64) -> String {
     }
 }
 
-/// Advice for a failed connection if the client and a node have different authorities.
+/// Returns advice for a connection that failed because the client and a node trust different certificate authorities.
 pub(crate) fn problem_with_authority(error: &ConnectError) -> Option<String> {
     let ConnectError::Unreachable { source, .. } = error else { return None };
     let is_foreign = |failure_kind: &MemberFailureKind| matches!(failure_kind, MemberFailureKind::Connect(error) if error.is_untrusted());

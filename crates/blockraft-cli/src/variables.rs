@@ -1,4 +1,4 @@
-//! Reads the options that have a `BLOCKRAFT_…` variable.
+//! Reads command-line options from their `BLOCKRAFT_…` environment variables.
 
 use std::env;
 use std::ffi::OsStr;
@@ -10,10 +10,10 @@ use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use clap::{Arg, Command, Error};
 
-/// Applies the rules for variables to the options of all commands.
+/// Configures how the options of all commands treat their environment variables.
 ///
-/// An empty variable counts as unset, as unit and compose files expect. An empty BLOCKRAFT_DATA is refused instead,
-/// because `serve` without a data directory would bootstrap a cluster.
+/// An empty variable counts as unset, as systemd units and Compose files expect. An empty BLOCKRAFT_DATA is refused
+/// instead, because `serve` without a data directory would bootstrap a cluster.
 pub(crate) fn with_rules(command: Command) -> Command {
     let command = command.mut_args(|mut argument| {
         let Some(name) = argument.get_env() else { return argument };
@@ -28,7 +28,7 @@ pub(crate) fn with_rules(command: Command) -> Command {
     command.mut_subcommands(with_rules)
 }
 
-/// The parser for an option with a variable whose value isn't a path.
+/// Returns the parser for a non-path option that can also be set by an environment variable.
 pub(crate) fn text<T: Clone + Send + Sync + 'static>(parse: fn(&str) -> Result<T, String>) -> ValueParser {
     ValueParser::new(RedactingParser(move |typed: &OsStr| parse(value::clean(typed.to_str().ok_or("expected UTF-8")?))))
 }

@@ -21,7 +21,8 @@ pub(crate) struct StagingPin {
 }
 
 impl StagingPin {
-    /// Raises the number of versions to `keep`. A lower number unpins versions, so it waits for [`finish`](Self::finish).
+    /// Prepares the pin for the next version of reference `name`, and raises the number of kept versions to `keep`.
+    /// Lowering the number would unpin versions, so that is deferred to [`finish`](Self::finish).
     pub(crate) async fn of(client: &Client, name: &str, keep: Option<u8>) -> Result<Self, DagError> {
         let before = client.kept_versions(name).await?.asked;
         let versions = keep.unwrap_or(before);
@@ -32,7 +33,7 @@ impl StagingPin {
         Ok(Self { version, lower_keep: (versions < before).then_some(versions) })
     }
 
-    /// Lowers the number of versions, once the reference names the new root.
+    /// Lowers the number of kept versions, if requested. Call this once the reference points to the new root.
     pub(crate) async fn finish(&self, client: &Client, name: &str) -> Result<(), DagError> {
         let Some(versions) = self.lower_keep else { return Ok(()) };
         client.keep_versions(name, versions).await
@@ -48,7 +49,8 @@ impl StagingPin {
         (client.pin_set().expiring(expires), PinOptions::default().named(self.version.clone().unwrap_or_default()))
     }
 
-    /// Removes a pin that hasn't become a version. The cluster refuses to remove a version.
+    /// Removes the staging pin when the reference wasn't moved to `root`. If the pin has become a version of the
+    /// reference after all, the cluster refuses to remove it.
     pub(crate) async fn undo(&self, client: &Client, root: &Cid) {
         if let Some(name) = &self.version {
             let _expires_otherwise = client.pin_set().remove(root, &UnpinOptions::default().named(name)).await;
@@ -56,8 +58,8 @@ impl StagingPin {
     }
 }
 
-/// Tells the user which reference keeps a block pinned. The last suggested command never unpins a version newer than
-/// those that contain the block.
+/// Prints a hint that says which reference keeps block `cid` pinned, and how to release the block. The last command
+/// that it suggests never unpins versions newer than those that contain the block.
 pub(crate) async fn remark_on_keeper(client: &Client, cid: &Cid, output: &Output) {
     let Some(pins) = covering(client, cid).await else { return };
     let Some(name) = pins.iter().find_map(|pin| pin.name.strip_prefix(VERSION_PINS)) else { return };
@@ -67,7 +69,7 @@ pub(crate) async fn remark_on_keeper(client: &Client, cid: &Cid, output: &Output
     let has_block = |root: &Cid| {
         pins.iter().any(|pin| pin.name.strip_prefix(VERSION_PINS) == Some(name) && is_same_root(&pin.root, root))
     };
-    // After a rollback, the history has a version twice.
+    // Skip duplicates: after a rollback, the same version appears twice in the reference's history.
     let mut seen = BTreeSet::new();
     let targets = [current].into_iter().chain(history).map(|setting| setting.target);
     let newer = targets.filter(|root| seen.insert(root.clone())).position(|root| has_block(&root));

@@ -17,7 +17,7 @@ use crate::put::UnknownOutcomePolicy;
 pub struct ClientWithConsistency {
     /// The client.
     pub client: Client,
-    /// The read consistency, which decides how certain it must be that a block is absent.
+    /// The read consistency, which determines how up to date a "block is absent" response must be.
     pub consistency: Consistency,
 }
 

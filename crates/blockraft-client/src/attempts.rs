@@ -1,4 +1,4 @@
-//! The retries of one operation: next member, pauses and deadline.
+//! Retry state for one operation: which member to try next, how long to back off, and the deadline.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,11 +19,11 @@ pub(crate) struct RetryState {
     deadline: Instant,
     /// The deadline before any extension.
     first_deadline: Instant,
-    /// Members that failed in the current round.
+    /// The members that have failed in the current round of attempts. A round tries each member once.
     failed: BTreeSet<NodeId>,
     /// The most informative failure of each member.
     failures: BTreeMap<NodeId, MemberFailureKind>,
-    /// The last member with an unknown outcome.
+    /// The last member at which an attempt ended with an unknown outcome.
     unknown: Option<NodeId>,
     was_told_unknown: bool,
     pause: Duration,
@@ -54,10 +54,10 @@ impl RetryState {
         self.deadline
     }
 
-    /// The deadline for the response to an attempt that has been sent.
+    /// The deadline for the response to an attempt that has already been sent.
     ///
-    /// Nodes that are short of space respond slowly, and cutting the attempt off would turn a refusal into an unknown
-    /// outcome.
+    /// It is later than the operation's deadline if a member may be short of disk space. Such nodes respond slowly, and
+    /// cancelling the attempt would turn a definite refusal into an unknown outcome.
     pub(crate) fn response_deadline(&self) -> Instant {
         if self.failures.values().any(MemberFailureKind::may_lack_space) {
             self.deadline + LAST_RESPONSE_TIMEOUT
@@ -71,7 +71,7 @@ impl RetryState {
         self.deadline = self.deadline.max(until.min(self.first_deadline + delay_max));
     }
 
-    /// Whether the member has failed for another reason than load.
+    /// Whether `node` has failed during this operation for a reason other than being busy.
     pub(crate) fn doubts(&self, node: NodeId) -> bool {
         const OVERLOADED: Refusal = Refusal::RetryLater { reason: RetryLaterReason::Overloaded };
         !matches!(
@@ -82,8 +82,8 @@ impl RetryState {
         )
     }
 
-    /// The next member to ask, from `current` on: a healthy member if possible, otherwise an avoided one. `None` when
-    /// all members have failed in the current round.
+    /// Chooses the next member to try, starting at `current`. Members that are being avoided after a recent failure are
+    /// chosen last. `None` when all members have failed in the current round.
     pub(crate) fn next(&self, slots: &[Arc<MemberHandle>], current: NodeId) -> Option<Arc<MemberHandle>> {
         let begin = slots.iter().position(|slot| slot.member.node == current).unwrap_or(0);
         let order = slots.iter().cycle().skip(begin).take(slots.len());
@@ -102,12 +102,12 @@ impl RetryState {
         }
     }
 
-    /// Records a member with an unknown outcome: the operation may have been carried out.
+    /// Records that the attempt at `node` had an unknown outcome: the operation may have been carried out.
     pub(crate) const fn record_unknown(&mut self, node: NodeId) {
         self.unknown = Some(node);
     }
 
-    /// The last member with an unknown outcome.
+    /// The last member at which an attempt ended with an unknown outcome.
     pub(crate) const fn unknown(&self) -> Option<NodeId> {
         self.unknown
     }
@@ -117,10 +117,9 @@ impl RetryState {
         self.was_told_unknown
     }
 
-    /// Waits a little, longer with every call.
+    /// Sleeps for the backoff interval, which grows with every call.
     pub(crate) async fn pause(&mut self) {
-        // Clients that failed together must not come back together, so the pause is drawn between half and all of its
-        // length.
+        // Add jitter (50 to 100 % of the pause), so that clients that failed together don't all retry together.
         let jittered = self.pause.mul_f64(rand::rng().random_range(0.5..1.0));
         sleep_until(self.deadline.min(Instant::now() + jittered)).await;
         self.pause = (self.pause * 2).min(PAUSE_MAX);
@@ -152,11 +151,12 @@ impl RetryState {
     }
 }
 
-/// Longer than the time for which a node throttles a put and waits for peers whose disks are full.
+/// The extra time for the last response when disks may be full. Longer than a node throttles a put and waits for peers
+/// whose disks are full.
 pub(crate) const LAST_RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The first pause. It is long enough that a leader can be found during the second or third pause.
+/// The initial backoff between retries. It is long enough that a leader can be found during the second or third pause.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 
-/// The longest pause.
+/// The maximum backoff between retries.
 const PAUSE_MAX: Duration = Duration::from_millis(500);

@@ -13,7 +13,8 @@ pub(crate) struct RequestWeight {
     pub(crate) body_bytes: usize,
 }
 
-/// The batches in order, as ranges of `weights`. A block over the limit gets a batch of its own.
+/// Splits blocks into consecutive batches that each fit into a request, and returns them as index ranges of `weights`.
+/// A block over the limit gets a batch of its own.
 pub(crate) fn cut(weights: &[RequestWeight], body_bytes_max: usize) -> Vec<Range<usize>> {
     let mut batches = Vec::new();
     let mut start = 0;
@@ -41,7 +42,8 @@ pub(crate) fn cut(weights: &[RequestWeight], body_bytes_max: usize) -> Vec<Range
 /// The maximum size of the two length fields in a header: one for the multihash, and one for the block.
 const LENGTH_BYTES: usize = 12;
 
-/// The lane accepts headers of 64 KiB, and some of that is needed for fields other than the multihashes.
+/// The maximum number of header bytes that a batch's blocks may use. The lane accepts headers of 64 KiB, and the rest
+/// is needed for other fields.
 const HEADER_BYTES_MAX: usize = 60 << 10;
 
 #[cfg(test)]

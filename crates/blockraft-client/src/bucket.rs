@@ -31,7 +31,7 @@ pub enum BucketError {
         /// Why the member reported no outcome.
         cause: String,
     },
-    /// The node's release doesn't know the request.
+    /// The node runs an older release that doesn't support the request.
     #[error("node {node} {UPGRADE_NODE}")]
     OldRelease {
         /// The member that got the request.
@@ -56,8 +56,9 @@ pub enum BucketError {
 impl Client {
     /// Carries out a request about the bucket. Only the client `admin` may ask for more than the status.
     ///
-    /// Returns the node that responded, and the status after the request. An attachment may take three times
-    /// [`request_time_max`](crate::ClientOptions::request_time_max), and an adoption a minute more than other requests.
+    /// Returns the node that responded, and the status after the request. Attaching a bucket may take three times
+    /// [`request_time_max`](crate::ClientOptions::request_time_max), and adopting an old cluster's objects a minute
+    /// more than other requests.
     ///
     /// Cancellation: the outcome is unknown; ask again.
     ///
@@ -128,11 +129,12 @@ impl TypedRequest for BucketOperation {
         Some(DecodedResponse::Refused(refusal))
     }
 
-    /// The response has no position.
+    /// Returns true because bucket responses have no log position, so they must not be recorded as the last response.
     fn is_status(&self) -> bool {
         true
     }
 }
 
-/// The extra time for an adoption, during which the node listens for members of the old cluster for 45 seconds.
+/// The extra timeout for adopting an old cluster's bucket objects. The node first spends 45 seconds checking whether
+/// members of that cluster are still running.
 const ADOPTION_TIME: Duration = Duration::from_secs(60);

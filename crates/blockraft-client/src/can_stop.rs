@@ -14,25 +14,26 @@ use crate::reports::reports;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct StopSafetyVerdict {
-    /// The verdict.
+    /// Whether the member can be stopped.
     pub verdict: CanStopDecision,
-    /// The cluster's health according to the same reports.
+    /// The cluster's health, computed from the same member reports as the verdict.
     #[doc(hidden)]
     pub health: HealthVerdict,
 }
 
 impl Client {
-    /// Checks whether a majority remains without `node`. A voter counts if it responds, reaches the other voters, has
-    /// caught up, has a working disk and lacks no copies. Waits up to `timeout` for a positive verdict.
+    /// Checks whether a majority remains without `node`. A voter counts towards that majority if it responds, reaches
+    /// the other voters, has caught up, has a working disk and is missing no block copies. Waits up to `timeout` for a
+    /// positive verdict.
     ///
-    /// Problems that the stop can't make worse don't count, such as a block that all voters lack.
+    /// Problems that the stop can't make worse are ignored, such as a block that all voters lack.
     ///
     /// The verdict reserves nothing: stop one node at a time.
     pub async fn can_stop(&self, node: NodeId, timeout: Duration) -> StopSafetyVerdict {
         self.can_stop_named(node, timeout, &NodeNames::default()).await
     }
 
-    /// As [`can_stop`](Self::can_stop), with the members' names in the texts.
+    /// As [`can_stop`](Self::can_stop), but the verdict's messages refer to members by their `names`.
     #[doc(hidden)]
     pub async fn can_stop_named(&self, node: NodeId, timeout: Duration, names: &NodeNames) -> StopSafetyVerdict {
         let began = Instant::now();
@@ -54,8 +55,8 @@ impl Client {
     }
 }
 
-/// A member has caught up if it has applied everything that was committed this long ago, and everything that was
-/// committed before the check began.
+/// The maximum replication lag of a member that counts as caught up. It must have applied everything that was committed
+/// this long ago, and everything that was committed before the check began.
 const LAG_MAX: Duration = Duration::from_secs(5);
 
 const PAUSE: Duration = Duration::from_millis(200);

@@ -1,4 +1,4 @@
-//! Connecting and closing a client; the operations have files of their own.
+//! Connects and closes a client. The client's operations are defined in other modules.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use crate::leader_route::LeaderRoute;
 use crate::pool::{END_TIMEOUT, MemberPool};
 use crate::unavailable::{MemberFailureKind, Unavailable};
 
-/// A client of one cluster, whose clones share connections and the highest position seen.
+/// A client of one cluster, whose clones share connections and the highest log position seen.
 ///
 /// Share a client between tasks rather than creating many: a node allows 64 connections from one address.
 #[derive(Clone, Debug)]
@@ -39,7 +39,7 @@ pub enum ConnectError {
     /// The preferred member isn't in the configuration.
     #[error("the preferred node {node} is not in the client configuration")]
     UnknownPreference {
-        /// The node.
+        /// The id of the preferred member.
         node: NodeId,
     },
     /// The certificate can't be used.
@@ -68,8 +68,9 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`ConnectError`]; [`Unreachable`](ConnectError::Unreachable) may be temporary. The error comes at once if a
-    /// second dial would fail at every member, otherwise after [`connect_time_max`](ClientOptions::connect_time_max).
+    /// [`ConnectError`]; [`Unreachable`](ConnectError::Unreachable) may be temporary. The error is returned immediately
+    /// if every member failed in a way that a retry wouldn't fix, otherwise after
+    /// [`connect_time_max`](ClientOptions::connect_time_max).
     pub async fn connect(config: ClientConfig) -> Result<Self, ConnectError> {
         let time_max = config.options.connect_time_max;
         Self::connect_within(config, time_max).await
@@ -88,7 +89,8 @@ impl Client {
             Subject::Client { cluster, .. } if cluster == config.cluster => {}
             found => return Err(ConnectError::WrongSubject { cluster: config.cluster, found: Box::new(found) }),
         }
-        // With a certificate outside of its validity period, nodes would close every connection at the first request.
+        // Fail early if the certificate is expired or not yet valid: nodes would close every connection at the first
+        // request.
         config.credentials.check_time().map_err(ConnectError::Credentials)?;
         let dialer = QuicDialer { cluster: config.cluster, credentials: config.credentials };
         let client = Self::over(Arc::new(dialer), config.members, config.prefer, config.options)?;
@@ -98,7 +100,7 @@ impl Client {
         }
     }
 
-    /// The highest position of all responses so far; later reads are at least as new.
+    /// The highest log position in any response so far. Later reads see a state that is at least this recent.
     #[must_use]
     pub fn position(&self) -> Position {
         self.pool.position()
@@ -113,7 +115,8 @@ impl Client {
         self.pool.last_response()
     }
 
-    /// Records a position from elsewhere, such as another client; later reads are at least as new.
+    /// Records a log position obtained elsewhere, such as from another client. Later reads see a state that is at least
+    /// this recent.
     pub fn observe(&self, position: Position) {
         self.pool.observe(position);
     }
@@ -144,8 +147,8 @@ impl Client {
         join_all(slots.iter().map(|slot| slot.close())).await;
     }
 
-    /// Waits until no batched request contains an abandoned write of the same blocks, and returns the deadline of the
-    /// new write.
+    /// Waits until no in-flight batched request contains a cancelled write of the same blocks, and returns the deadline
+    /// for the new write.
     pub(crate) async fn begin_write(&self, names: &[Multihash]) -> Result<Instant, Unavailable> {
         let MemberPool { options, small_puts, deletes, .. } = &*self.pool;
         let deadline = Instant::now() + options.request_time_max;
@@ -199,7 +202,7 @@ impl Client {
     }
 }
 
-/// Whether a second dial within seconds would fail in the same way.
+/// Whether retrying the connection within the next few seconds would fail in the same way.
 fn is_final(failure: &MemberFailureKind) -> bool {
     match failure {
         MemberFailureKind::NobodyListens

@@ -9,8 +9,8 @@ use futures::stream::FuturesUnordered;
 use crate::client::Client;
 
 impl Client {
-    /// The median of the voters' clocks. Count [expiries](crate::PinSet::expiring) from it, because this machine's clock
-    /// may be wrong.
+    /// The median of the voters' clocks. Compute [expiry times](crate::PinSet::expiring) from it, because this
+    /// machine's clock may be wrong.
     ///
     /// Falls back to this machine's clock if no member knows the clocks of a majority.
     pub async fn cluster_time(&self) -> ClusterTime {

@@ -11,12 +11,12 @@ use blockraft_types::{ClusterId, NodeId};
 pub struct ClientConfig {
     /// The cluster.
     pub cluster: ClusterId,
-    /// The members to begin with; [`ClientOptions::others`] decides whether the client learns of others.
+    /// The initial members to connect to; [`ClientOptions::others`] decides whether the client discovers more.
     pub members: Vec<MemberAddress>,
     /// The client's certificate and key, and the certificate authority that signs the certificates of the cluster's
     /// nodes.
     pub credentials: Credentials,
-    /// The member to begin with; `None` draws a random member, so that many clients spread over the cluster.
+    /// The member to connect to first; `None` picks a random member, so that many clients spread over the cluster.
     ///
     /// With a preference, small writes don't go [straight to the leader](crate::Client::route_small_writes_to_leader).
     pub prefer: Option<NodeId>,
@@ -57,8 +57,8 @@ pub struct ClientOptions {
     /// A get or a pin continues while its node receives bytes from a bucket, and a put while its node waits for
     /// uploads, for at most an hour per request.
     pub request_time_max: Duration,
-    /// How long a node may be silent, during a request or before a write, until the client checks whether the node is
-    /// alive. Default: 100 ms.
+    /// How long a node may be silent, during a request or before a write, before the client probes whether it is alive.
+    /// Default: 100 ms.
     pub silence_min: Duration,
     /// How long the client waits for a silent node before a put without a session returns an unknown outcome. Default:
     /// 2 s.
@@ -68,9 +68,9 @@ pub struct ClientOptions {
     pub silence_max: Duration,
     /// The maximum number of bytes of blocks in a batch, unless the batch is a single block. Default: 4 MiB.
     pub batch_bytes_max: u32,
-    /// How many batches of one call are in flight at once. Default: 4.
+    /// The maximum number of batches that one call has in flight. Default: 4.
     pub batches_max: usize,
-    /// How many requests are in flight at once; further requests wait. Default: 48, since a connection carries 64.
+    /// The maximum number of requests in flight; further requests wait. Default: 48, since a connection allows 64.
     ///
     /// The client's own queries for the member list and the leader don't count.
     pub requests_max: usize,
@@ -81,17 +81,17 @@ pub struct ClientOptions {
 /// How a client treats members outside of its configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum UnlistedMemberPolicy {
-    /// The client learns of them from the cluster and fails over to them.
+    /// The client discovers unlisted members from the cluster and fails over to them.
     ///
     /// After connecting, and from time to time while in use, the client asks a member for the current members and their
     /// addresses. The configured addresses are only the first to try.
     Learn,
-    /// The client never uses them.
+    /// The client uses only the members in its configuration.
     Never,
 }
 
 impl ClientConfig {
-    /// A configuration with default options, and no preference.
+    /// Creates a configuration with default options and no preferred member.
     #[must_use]
     pub fn new(cluster: ClusterId, members: Vec<MemberAddress>, credentials: Credentials) -> Self {
         Self { cluster, members, credentials, prefer: None, options: ClientOptions::default() }

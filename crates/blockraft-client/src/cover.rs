@@ -15,12 +15,13 @@ use crate::pool::MemberResponse;
 /// A page of the pins that cover a block.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CoveringPinPage {
-    /// The pins of the block itself, and of roots above the block.
+    /// The pins whose root is the block itself or one of its ancestors.
     pub pins: Vec<CoveringPin>,
-    /// The number of further pins that were set in a single step, and whose roots can only be found by walking the DAG.
-    /// Counted only if all pins fit on one page.
+    /// The number of additional covering pins that aren't listed. These pins were added in a single step, without
+    /// progress tracking, so their roots can only be found by walking the DAG. Counted only if all pins fit on one
+    /// page.
     pub untraced: u64,
-    /// The `after` for the next page; `None` at the end.
+    /// The cursor to pass as `after` to get the next page; `None` on the last page.
     pub next: Option<PinId>,
 }
 
@@ -29,14 +30,15 @@ pub struct CoveringPinPage {
 pub struct CoveringPin {
     /// The pin.
     pub pin: NamedPin,
-    /// The metadata.
+    /// The pin's metadata.
     pub meta: BTreeMap<String, String>,
-    /// The pin's progress; `None` for a pin that was set in a single step.
+    /// How far pinning has progressed; `None` for a pin that was added in a single step, without progress tracking.
     pub progress: Option<PinProgress>,
 }
 
 impl PinSet {
-    /// A page of the pins that cover a block, found without walking any DAG. An identity CID has only its own pins.
+    /// Returns a page of the pins that protect a block, without walking any DAG. For an identity CID, only pins with
+    /// that CID as their root are returned.
     ///
     /// # Errors
     ///

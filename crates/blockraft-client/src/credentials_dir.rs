@@ -72,7 +72,7 @@ pub enum LoadCredentialsError {
         /// The parse error.
         source: ParseAddressError,
     },
-    /// The file names no member, node 0, or a node twice.
+    /// The file's member list is empty, contains node id 0, or lists a node twice.
     #[error("{} must list at least one member, without duplicates or node id 0", path.display())]
     Members {
         /// The file.
@@ -130,8 +130,8 @@ impl ClientConfig {
     pub fn save_members(&self, dir: &Path, members: &[MemberAddress]) -> Result<(), SaveCredentialsError> {
         let text = client_toml(self.cluster, members)?;
         let path = dir.join(FILE);
-        // A member and a command may update one directory at the same time. Some network file systems can't lock
-        // directories.
+        // Lock the directory, because a member and a command may update it at the same time. Locking errors are
+        // ignored, since some network file systems can't lock directories.
         let _lock = fs::File::open(dir).and_then(|dir_handle| dir_handle.lock().map(|()| dir_handle));
         durable_file::replace_with(&path, text.as_bytes(), &dir.join(FILE_BESIDE), fs::File::create)
             .map_err(|source| SaveCredentialsError::Io { path, source })

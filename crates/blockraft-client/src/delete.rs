@@ -18,7 +18,7 @@ use crate::write_batcher::BatchedWriteKind;
 impl Client {
     /// Deletes a block; the returned outcome is durable on a quorum.
     ///
-    /// Cancellation: the delete may still be carried out, until a later write of the same block by this client is done.
+    /// Cancellation: the delete may still be carried out, until this client completes a later write of the same block.
     ///
     /// # Errors
     ///
@@ -36,7 +36,7 @@ impl Client {
 
     /// Deletes blocks, many in each request, and returns the outcomes in the order given.
     ///
-    /// A failure concerns only the blocks of its batch.
+    /// A failed request affects only the blocks in its batch.
     pub async fn delete_many(&self, multihashes: &[Multihash]) -> Vec<Result<DeleteOutcome, DeleteError>> {
         if let Err(unavailable) = self.begin_write(multihashes).await {
             return vec![Err(DeleteError::Unavailable(unavailable)); multihashes.len()];

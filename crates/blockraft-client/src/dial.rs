@@ -1,4 +1,4 @@
-//! How a member is reached: over QUIC, or, in tests, by a script.
+//! Opens connections to members: over QUIC, or through a scripted fake in tests.
 
 use core::fmt::Debug;
 use std::io;
@@ -38,7 +38,7 @@ pub(crate) trait MemberConnection: Debug + Send + Sync + 'static {
     /// Sends a request and waits for the response. After cancellation, the outcome is unknown.
     async fn request(&self, header: Bytes, body: Bytes) -> Result<(Bytes, Bytes), RequestError>;
 
-    /// Waits for a sign of life, without any other effect.
+    /// Pings the member and waits for its reply. Has no other effect.
     async fn prove(&self) -> Result<(), RequestError>;
 
     /// Whether the connection is open, as far as this end knows.
@@ -54,8 +54,8 @@ pub(crate) trait MemberConnection: Debug + Send + Sync + 'static {
         0
     }
 
-    /// How many bytes were sent to the member and received from it so far. QUIC continues to send only while earlier
-    /// data arrives.
+    /// The total bytes sent to and received from the member so far. Sent bytes also show progress, because QUIC keeps
+    /// sending only while earlier data is acknowledged.
     fn bytes_moved(&self) -> u64 {
         self.bytes_received()
     }
@@ -75,7 +75,7 @@ pub(crate) trait MemberConnection: Debug + Send + Sync + 'static {
         None
     }
 
-    /// Why a request got no response.
+    /// The failure to report for a request that got no response on this connection.
     fn silence(&self) -> MemberFailureKind {
         if self.refusal() == Some(ConnectionCloseReason::LostKey) {
             MemberFailureKind::LostKey
@@ -110,10 +110,12 @@ pub(crate) struct QuicDialer {
 impl Dialer for QuicDialer {
     async fn dial(&self, member: &MemberAddress) -> Result<Arc<dyn MemberConnection>, MemberFailureKind> {
         let connecting = ClientConnection::connect(&member.address, &self.credentials, self.cluster);
-        // QUIC dials a closed port until the handshake times out; the kernel reports the closed port at once.
+        // Race the dial against a closed-port check: QUIC would keep dialling a closed port until the handshake times
+        // out, while the kernel reports it at once.
         let connection = tokio::select! {
             connected = connecting => connected.map_err(|error| match error {
-                // The member is alive and may have capacity a moment later.
+                // Report a busy member separately from a failed connection: it is alive, and may have capacity a moment
+                // later.
                 busy if busy.is_busy() => MemberFailureKind::Busy,
                 error => MemberFailureKind::Connect(Arc::new(error)),
             })?,
@@ -130,7 +132,8 @@ impl Dialer for QuicDialer {
         tokio::select! {
             connected = timeout(time_limit, connecting) => match connected {
                 Ok(Ok(connection)) => {
-                    // Closing waits until the close frame is sent, and no caller needs to wait for that.
+                    // Close in the background: closing waits until the close frame is sent, and the caller needn't wait
+                    // for that.
                     tokio::spawn(async move { connection.close().await });
                     MemberLiveness::Alive
                 }

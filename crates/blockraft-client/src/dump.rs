@@ -1,4 +1,4 @@
-//! The requests of a backup.
+//! The requests with which a backup reads a cluster.
 
 use blockraft_protocol::client::{DUMP_BYTES_MAX, DumpOperation, DumpResult, Response};
 use blockraft_types::frames::EncodeError;
@@ -15,8 +15,8 @@ impl Client {
     /// Sends one request of a backup, as `blockraft_server::backup::ClusterBackupSource` does. Only the client `admin` may
     /// call this.
     ///
-    /// Returns the node that responded. The client may change to another node at any time, and only pages of one node
-    /// belong together.
+    /// Returns the node that responded. The client may fail over to another node at any time, and pages from different
+    /// nodes must not be combined.
     ///
     /// # Errors
     ///

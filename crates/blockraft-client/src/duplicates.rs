@@ -11,9 +11,9 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 #[derive(Debug, Default)]
 pub(crate) struct DuplicateBlockPredictor {
     are_likely: AtomicBool,
-    /// How many more puts skip the presence query, because the last query saved nothing.
+    /// The number of upcoming puts that skip the presence query, because the last query saved nothing.
     unasked: AtomicU32,
-    /// How many more large puts skip the presence query while duplicates are unlikely.
+    /// The number of upcoming large puts that skip the presence query as long as duplicates are unlikely.
     large_unasked: AtomicU32,
 }
 

@@ -13,7 +13,7 @@ use crate::pins::DagError;
 use crate::pool::MemberResponse;
 use crate::swarm::{SwarmError, unexpected};
 
-/// A pin that is complete, or whose blocks are being fetched.
+/// The result of a pin request that may fetch blocks: the pin is either complete, or its blocks are being fetched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FetchRequestOutcome {
     /// All blocks were present.
@@ -134,7 +134,7 @@ impl PinSet {
     }
 }
 
-/// The first and the longest pause between two polls of a fetch's status.
+/// The initial pause between two polls of a fetch's status. The pause grows up to `PAUSE_MAX`.
 const PAUSE_MIN: Duration = Duration::from_millis(25);
 
 const PAUSE_MAX: Duration = Duration::from_millis(500);

@@ -30,7 +30,7 @@ pub enum GetError {
 }
 
 impl Client {
-    /// Gets a block; `None` if it is absent. `consistency` decides how certain the absence is.
+    /// Gets a block; `None` if it is absent. `consistency` determines how up to date a `None` must be.
     ///
     /// The bytes inside an identity CID are returned as a block of [`HashCode::default`], without a request.
     ///
@@ -111,8 +111,8 @@ impl Client {
                         unreadable = Some(multihash);
                         Err(MemberFailureKind::Unreadable)
                     }
-                    // The response was full. If it contained at least one block, the same member is asked again, and no
-                    // failed attempt is counted.
+                    // The block didn't fit into the response, so it stays pending. If the response contained at least
+                    // one block, the same member is asked again, and no failed attempt is counted.
                     GetResult::LeftOut => continue,
                 };
                 match found {
@@ -148,5 +148,5 @@ fn get_error(error: ClusterRequestError) -> GetError {
     }
 }
 
-/// How many blocks one request asks for. Blocks of usual length then fit into one response.
+/// The maximum number of blocks in one get request, chosen so that blocks of typical size fit into one response.
 const BATCH_BLOCKS_MAX: usize = 64;

@@ -55,7 +55,8 @@ impl Client {
         }
     }
 
-    /// Ends an import, whoever holds it. If its upload is still in progress, a GC run can make the upload's pin fail.
+    /// Ends an import, even one that another client opened. If its upload is still in progress, a GC run can make the
+    /// upload's pin fail.
     ///
     /// # Errors
     ///
@@ -95,7 +96,8 @@ impl Import {
     /// [`DagError`], as for [`change_reference`](Client::change_reference) and [`end`](Self::end).
     pub async fn publish(&self, change: ReferenceChange) -> Result<(), DagError> {
         check(&change.name)?;
-        // The catalog doesn't read the links inside an identity CID, so it doesn't know that such a target needs a pin.
+        // Check on the client that an identity CID with links is pinned. The catalog doesn't read the links inside such
+        // a CID, so it wouldn't require a pin.
         if let Some(target) = change.target.as_ref().filter(|target| inlines_links(target))
             && !self.is_pinned_recursively(target).await?
         {
@@ -148,7 +150,7 @@ async fn keep(client: Client, import: ImportId) {
                 return tracing::warn!(%import, "import_expired");
             }
             Ok(_) => {}
-            // The next attempt may succeed within the lease.
+            // Only log a failed renewal: the next one may still succeed before the import's lease expires.
             Err(error) => tracing::info!(%import, error = &error as &dyn std::error::Error, "import_not_kept"),
         }
     }

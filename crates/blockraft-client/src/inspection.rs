@@ -22,7 +22,7 @@ pub enum InspectStorageError {
     /// The client doesn't know the node.
     #[error("the node is not in the client's member list")]
     UnknownNode,
-    /// The node's release doesn't know the request.
+    /// The node runs an older release that doesn't support the request.
     #[error("the node {UPGRADE_NODE}")]
     OldRelease,
     /// Only the administrator may make this request.
@@ -65,8 +65,8 @@ impl Client {
         }
     }
 
-    /// Makes one node verify the hashes of its next block copies, and repair the damaged ones from other members. Only
-    /// the client `admin` may call this.
+    /// Runs one scrub step: makes a node verify the hashes of the next page of its stored blocks, and repair the
+    /// damaged ones from other members. Only the client `admin` may call this.
     ///
     /// `cursor` is `None` at first, then the `next` of that node's previous page. A pass ends when the caller requests
     /// no further step.
@@ -164,5 +164,5 @@ fn audit_in(result: InspectionResult) -> Result<CatalogAudit, InspectStorageErro
     }
 }
 
-/// How long the repairs of one scrub step may wait for copies that no member has.
+/// The extra timeout for one scrub step, whose repairs may wait for block copies that no member has.
 const REPAIRS_TIME: Duration = Duration::from_secs(60);

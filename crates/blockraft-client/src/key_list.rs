@@ -15,7 +15,7 @@ pub struct KeyList {
     pub keys: Vec<ClusterKey>,
     /// The members that have listed their keys.
     pub asked: Vec<NodeId>,
-    /// The other members: down, or without a swarm.
+    /// The members that didn't list their keys, with the reason: they are down, or have no swarm.
     pub unasked: BTreeMap<NodeId, SwarmError>,
     pub(crate) voters: Vec<NodeId>,
 }
@@ -24,7 +24,7 @@ pub struct KeyList {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ClusterKey {
-    /// The name; `None` for a key that no asked member holds.
+    /// The key's name; `None` if none of the responding members has the key.
     pub name: Option<String>,
     /// The IPNS name, in base 36.
     pub id: String,
@@ -32,7 +32,7 @@ pub struct ClusterKey {
     pub reference: Option<String>,
     /// The members with the key.
     pub holders: Vec<NodeId>,
-    /// The asked members without the key. Empty for [`SELF_KEY`].
+    /// The responding members that don't have the key. Empty for [`SELF_KEY`].
     pub lacking: Vec<NodeId>,
 }
 
@@ -63,7 +63,8 @@ impl KeyList {
             own.map(|((_, id), (_, holders))| (id.clone(), holders.clone())).collect();
         let keys = found.into_iter().map(|((name, id), (reference, holders))| {
             let is_shared = name.as_deref() != Some(SELF_KEY);
-            // The other members hold a published peer key under a second name, which its own member doesn't need.
+            // A member also has the key if it is that member's own peer key. Only the other members store a published
+            // peer key under a second name.
             let has = |node: &NodeId| holders.contains(node) || own.get(&id).is_some_and(|own| own.contains(node));
             let lacking = asked.iter().copied().filter(|node| is_shared && !has(node)).collect();
             ClusterKey { name, id, reference, holders, lacking }
@@ -71,7 +72,7 @@ impl KeyList {
         Self { keys: keys.collect(), asked, unasked, voters: Vec::new() }
     }
 
-    /// Whether `holders` are a majority of the voters that may have a swarm.
+    /// Whether `holders` are a majority of the voters, not counting voters whose swarm is known to be disabled.
     pub(crate) fn is_durable_at(&self, holders: &[NodeId]) -> bool {
         let is_off =
             |node| matches!(self.unasked.get(node), Some(SwarmError::Failed { fault: SwarmFailureKind::Off, .. }));
@@ -88,7 +89,7 @@ impl KeyList {
         names
     }
 
-    /// The one key with this name; with `holder`, the key of that member.
+    /// Finds the only key with this name or, if `holder` is given, the key that this member stores under the name.
     ///
     /// # Errors
     ///

@@ -47,12 +47,13 @@ pub struct KeyChangeOutcome {
     pub changed: Vec<NodeId>,
     /// The members that haven't made the change yet. They catch up by themselves.
     pub left: BTreeMap<NodeId, SwarmError>,
-    /// Whether the change is committed, and a stored key is on a majority of the voters that may have a swarm.
+    /// Whether the change is committed and, if it stored a key, a majority of the voters has the key. Voters whose
+    /// swarm is known to be disabled don't count.
     #[doc(hidden)]
     pub is_durable: bool,
 }
 
-/// The times in the records of an IPNS name, in whole seconds, and other options. `None` leaves a value to the node.
+/// Options for the records of an IPNS name. Durations are in whole seconds. `None` uses the node's default.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct IpnsRecordOptions {
@@ -62,7 +63,7 @@ pub struct IpnsRecordOptions {
     pub ttl: Option<Duration>,
     /// The minimum sequence number.
     pub sequence: Option<u64>,
-    /// Whether publishing succeeds without a record in the DHT or at a router.
+    /// Whether publishing counts as successful even if the record reached neither the DHT nor a router.
     pub allows_offline: bool,
 }
 
@@ -118,8 +119,8 @@ impl Client {
         warnings
     }
 
-    /// Exports every private key that the members hand out, with its name and its first holder. Also returns a message
-    /// for each gap in the export.
+    /// Exports every private key that the members provide, with its name and the first member that has it. Also returns
+    /// a message for each key that may be missing from the export.
     #[doc(hidden)]
     pub async fn export_keys(&self) -> (Vec<(String, NodeId, PrivateKey)>, Vec<String>) {
         let set = KeySet { client: self.clone(), list: self.key_list(None).await, holder: None };
@@ -143,7 +144,7 @@ impl Client {
         (keys, missing)
     }
 
-    /// The keys of all members, or those of the voters other than `new_member`.
+    /// Lists the keys of all members or, if `new_member` is given, of the voters other than that member.
     async fn key_list(&self, new_member: Option<NodeId>) -> KeyList {
         let statuses = self.status_all().await;
         let group = furthest(&statuses).and_then(|status| status.groups.first());
@@ -168,8 +169,8 @@ impl Client {
         KeyList { voters, ..KeyList::of(join_all(requests).await.into_iter().collect()) }
     }
 
-    /// The keys under which a reference is published. One member with a swarm responds, so a member that is down causes
-    /// no wait. A key that this member lacks has no name.
+    /// Lists the keys under which a reference is published. Only one member with a swarm has to respond, so a member
+    /// that is down causes no wait. Keys that the responding member doesn't have are listed without a name.
     ///
     /// # Errors
     ///
@@ -185,7 +186,7 @@ impl Client {
         self.keys_from(node, self.ask_member(node, &SwarmOperation::Keys(None)).await?).await
     }
 
-    /// All keys of a member, whose first page is `result`.
+    /// Fetches the remaining pages of a member's key list, given its first page `result`, and returns all keys.
     async fn keys_from(&self, node: NodeId, mut result: SwarmResult) -> Result<Vec<IpnsKey>, SwarmError> {
         let mut keys: Vec<IpnsKey> = Vec::new();
         for _ in 0..PAGES_MAX {
@@ -202,13 +203,13 @@ impl Client {
 }
 
 impl KeySet {
-    /// The keys, and the members that weren't asked.
+    /// The cluster's keys, and the members that didn't list theirs.
     #[must_use]
     pub const fn list(&self) -> &KeyList {
         &self.list
     }
 
-    /// Resolves each name to the key that this member holds, in case members hold different keys under one name.
+    /// Makes key names resolve to the keys stored on `node`, in case members have different keys under the same name.
     #[must_use]
     pub fn of_member(self, node: NodeId) -> Self {
         Self { holder: Some(node), ..self }
@@ -265,7 +266,8 @@ impl KeySet {
         Ok(KeyChangeOutcome { is_durable: self.list.is_durable_at(&change.changed), ..change })
     }
 
-    /// Makes a key the key `self` of one member, which keeps its former key under another name. May be repeated.
+    /// Installs `key` as the peer key (named `self`) of `member`. The member keeps its former peer key under another
+    /// name. May be repeated.
     ///
     /// The peer id changes at the member's next start. The caller ensures that no other peer has that id; see
     /// [`list`](Self::list).
@@ -319,7 +321,8 @@ impl KeySet {
             let reason = format!("the key {name:?} publishes the reference {reference:?}: unpublish the name first");
             return Err(SwarmError::Invalid { reason });
         }
-        // The key isn't known to be lost, and `backup prune` would stop keeping its last backup.
+        // Refuse to give up a key while a member that may have it is unreachable. The key isn't known to be lost, and
+        // `backup prune` would stop keeping its last backup.
         if let Some((node, error)) = self.list.unasked.iter().find(|(_, error)| lost.is_some() && !has_no_swarm(error))
         {
             let reason = format!("node {node} may still have the key ({error}): start or remove that member first");
@@ -350,12 +353,13 @@ impl KeySet {
         let change = self.at_all(key.id.clone(), members, request).await;
         match members.iter().find_map(|node| change.left.get(node)) {
             Some(error) if change.changed.is_empty() => Err(error.clone()),
-            // A member confirms a removal or a new name only after its record is committed.
+            // The change is durable, because a member confirms a removal or a rename only after it is committed.
             _ => Ok(KeyChangeOutcome { is_durable: true, ..change }),
         }
     }
 
-    /// Publishes a reference under a key from now on, at a member with the key, and waits for the first record in the DHT.
+    /// Starts publishing a reference under a key's IPNS name, through a member that has the key, and waits until the
+    /// first record is in the DHT.
     ///
     /// # Errors
     ///
@@ -428,7 +432,7 @@ impl KeySet {
         let mut reasons = Vec::new();
         let mut unknown = None;
         members.sort_by_key(|node| *node != self.client.pool.current());
-        // Retrying at a second member would generate a different key.
+        // A request to generate a key must not be retried at a second member, which would generate a different key.
         let is_repeatable = !matches!(request, SwarmOperation::AddKey(_, None));
         let is_export = matches!(request, SwarmOperation::ExportKey(_));
         for node in members {
@@ -437,7 +441,7 @@ impl KeySet {
                     reasons.push(error.to_string());
                 }
                 Err(error @ SwarmError::Cluster(DagError::Unknown { .. })) if is_repeatable => unknown = Some(error),
-                // This member's copy may be damaged.
+                // Try the next member: this member's copy of the key may be damaged.
                 Err(error @ SwarmError::Failed { fault: SwarmFailureKind::Failed, .. }) if is_export => {
                     unknown = Some(error);
                 }
@@ -471,7 +475,7 @@ fn shared(name: &str) -> Result<&str, SwarmError> {
     if name == SELF_KEY { Err(SwarmError::Invalid { reason: reason() }) } else { Ok(name) }
 }
 
-/// The page limit of a key listing: far more pages than the keys of a node fill.
+/// The maximum number of pages read from a node's key list: far more than a node's keys can fill.
 const PAGES_MAX: usize = 1_000;
 
 /// The pause between two attempts to reach a new member.

@@ -28,9 +28,9 @@ pub(crate) struct KnownMembers {
 
 #[derive(Debug)]
 struct MemberListState {
-    /// The configured members come first.
+    /// The handles of all known members, with the configured members first.
     slots: Arc<[Arc<MemberHandle>]>,
-    /// The commit index of the newest report of members; older reports are ignored.
+    /// The commit index of the newest member list that a node has reported. Older lists are ignored.
     as_of: LogIndex,
     asked_at: Instant,
 }
@@ -65,7 +65,8 @@ impl KnownMembers {
         let kept = learnt.iter().filter(|slot| names(slot.member.node));
         let mut slots: Vec<Arc<MemberHandle>> = configured.iter().chain(kept).map(Arc::clone).collect();
         for member in &group.members {
-            // A member without a usable address can't be contacted. If an address is already known, it is kept.
+            // Skip a member that is reported without a usable address. If the client already has an address for it,
+            // that one stays.
             let told = member.address.filter(|address| !address.ip().is_unspecified());
             let Some(address) = told.map(PeerAddress::from) else { continue };
             if let Some(slot) = slots.iter().find(|slot| slot.member.node == member.node) {
@@ -79,7 +80,8 @@ impl KnownMembers {
         state.slots = slots.into();
     }
 
-    /// Whether `interval` has passed since a member was asked for the current members. If so, the interval begins again.
+    /// Whether the member list is due for a refresh: `interval` has passed since the last one. If so, restarts the
+    /// interval.
     pub(crate) fn is_due(&self, interval: Duration) -> bool {
         let mut state = self.state.lock();
         let is_due = self.others == UnlistedMemberPolicy::Learn && interval <= state.asked_at.elapsed();

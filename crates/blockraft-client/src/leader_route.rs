@@ -19,7 +19,8 @@ use crate::known_members::KnownMembers;
 use crate::member_handle::MemberHandle;
 use crate::typed_request::SMALL_BYTES_MAX;
 
-/// The leader as the members report it, and the client's recent requests.
+/// Tracks the current leader and the client's recent requests, to decide whether small writes go directly to the
+/// leader.
 #[derive(Debug)]
 pub(crate) struct LeaderRoute(Mutex<LeaderRouteState>);
 
@@ -28,7 +29,7 @@ struct LeaderRouteState {
     is_allowed: bool,
     /// The leader of the latest reported term.
     leader: Option<(Term, NodeId)>,
-    /// Rises with small writes, and falls with other requests.
+    /// How strongly recent requests favour the leader route: small writes raise the score, and other requests lower it.
     score: usize,
     /// When a request last failed on this route.
     failed_at: Option<Instant>,
@@ -56,16 +57,19 @@ impl LeaderRoute {
         self.0.lock().leader.map(|(_, leader)| leader)
     }
 
-    /// The longest block of a small write, while `requests` other requests of this client are in progress.
+    /// The maximum block size that counts as a small write while `requests` other requests of this client are in
+    /// flight.
     ///
-    /// Nodes inline blocks of more than 4 KiB only under light load. The leader also saves such a put a round trip when
-    /// the block isn't inlined, but then sends the bytes to all members. So a busy client stays with its member.
+    /// Nodes inline blocks over 4 KiB only under light load. Sending a block that isn't inlined to the leader still
+    /// saves a round trip, but the leader must then send its bytes to all members. So a busy client sends such blocks
+    /// to its current member.
     pub(crate) const fn block_bytes_max(requests: usize) -> usize {
         if requests < REQUESTS_MANY { QUIET_BYTES_MAX } else { SMALL_BYTES_MAX }
     }
 
     /// Records a request and its number of small writes, and returns the leader if the request should go there instead
-    /// of to `current`. No request waits for a connection to the leader: the client may be unable to reach that node.
+    /// of to `current`. The leader is chosen only if it is already connected, because the client may be unable to reach
+    /// it.
     pub(crate) fn choose(
         &self,
         small_writes: usize,
@@ -108,11 +112,11 @@ const REQUESTS_MANY: usize = 8;
 /// `blockraft` program inlines.
 const QUIET_BYTES_MAX: usize = 16 << 10;
 
-/// The score, in small writes, at which a second connection to the leader pays off.
+/// The minimum score, in small writes, at which opening an additional connection to the leader is worthwhile.
 const SCORE_MIN: usize = 16;
 const SCORE_MAX: usize = 2 * SCORE_MIN;
 
-/// Each other request cancels this many small writes in the score.
+/// How much a request that isn't a small write lowers the score. Each small write raises it by one.
 const OTHER_REQUEST_COST: usize = 16;
 
 /// How long the route stays disabled after a failure, and the time between two dials of one leader.

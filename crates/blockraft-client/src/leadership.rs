@@ -23,7 +23,7 @@ pub enum LeadershipTransferError {
     /// The client isn't the administrator.
     #[error("only the client `admin` may transfer leadership")]
     Forbidden,
-    /// The leader's release has no such request.
+    /// The leader runs an older release that doesn't support leadership transfers.
     #[error("the leader, node {leader}, {UPGRADE_NODE}")]
     OldRelease {
         /// The leader.
@@ -68,7 +68,8 @@ impl Client {
                     }
                     Err(InspectStorageError::Forbidden) => return Err(LeadershipTransferError::Forbidden),
                     Err(InspectStorageError::OldRelease) => return Err(LeadershipTransferError::OldRelease { leader }),
-                    // Without a target, a retry could move leadership a second time.
+                    // Report an unknown outcome instead of retrying: without a target, a retry could move leadership a
+                    // second time.
                     Ok(_) | Err(InspectStorageError::Unavailable(_) | InspectStorageError::Failed { .. }) => {
                         return Err(LeadershipTransferError::Unknown { leader });
                     }

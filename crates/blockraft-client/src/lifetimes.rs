@@ -12,8 +12,9 @@ use crate::pool::MemberResponse;
 use crate::references::check;
 
 impl PinSet {
-    /// Gives an existing pin the [expiry of this set](Self::expiring), even if that is earlier or absent. The extent,
-    /// name and CID version in `options` select the pin. Returns whether the pin exists.
+    /// Replaces an existing pin's expiry with the one [configured on this `PinSet`](Self::expiring), even if that is
+    /// earlier or means "never". The extent, name and CID version in `options` select the pin. Returns whether the pin
+    /// exists.
     ///
     /// # Errors
     ///
@@ -55,7 +56,7 @@ impl PinSet {
 }
 
 impl Client {
-    /// Lets a reference keep its last `versions` targets pinned, from the current one on. 0 restores the default,
+    /// Lets a reference keep its last `versions` targets pinned, including the current one. 0 restores the default,
     /// which keeps only the current target. The reference needn't exist yet.
     ///
     /// # Errors

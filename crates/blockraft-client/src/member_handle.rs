@@ -30,7 +30,8 @@ pub(crate) struct MemberHandle {
     dial_failure: Arc<Mutex<Option<(Instant, MemberFailureKind)>>>,
     dialer: Arc<dyn Dialer>,
     state: Mutex<ConnectionState>,
-    /// The longest expected round trip in microseconds: the duration of the last dial, or of a faster response since.
+    /// An upper estimate of the round-trip time, in microseconds: the duration of the last dial, or of a faster
+    /// response since then.
     trip_micros: Arc<AtomicU64>,
     /// The start, end and result of the last liveness check. Many requests notice a silent member at once, and share a
     /// single check.
@@ -41,8 +42,8 @@ pub(crate) struct MemberHandle {
 struct MemberAddresses {
     /// The address that last worked. It starts as the configured address, and usually never changes.
     reached: MemberAddress,
-    /// The address that the cluster reports. If it differs from `reached`, the member has moved, or has another address
-    /// for the client.
+    /// The address that the cluster reports for the member. If it differs from `reached`, the member has moved, or this
+    /// client reaches it at a different address.
     told: Option<MemberAddress>,
 }
 
@@ -185,12 +186,13 @@ impl MemberHandle {
         state.avoided_until = Some(Instant::now() + AVOIDED_FOR);
     }
 
-    /// Resolves when the member is found dead: its port is closed, or it is silent for `silence` after `wait`.
+    /// Resolves when the member appears dead: its port is closed, or it stays silent for `silence` after an initial
+    /// `wait`.
     ///
-    /// There is no check while bytes arrive from the member, such as the beginning of a long response or
-    /// acknowledgements of a long request: on a saturated link, the member couldn't respond in time. The longer bytes
-    /// have arrived, the longer a silence may be: lost packets stall a link for several round trips, and a new attempt
-    /// starts from the beginning.
+    /// The member isn't probed while bytes arrive from it, such as the start of a long response or acknowledgements of
+    /// a long request: on a saturated link, it couldn't reply in time. The longer the transfer has run, the longer a
+    /// silence is tolerated, because lost packets stall a link for several round trips and a new attempt would start
+    /// from the beginning.
     pub(crate) async fn until_dead(&self, link: &dyn MemberConnection, wait: Duration, silence: Duration) {
         let since = Instant::now();
         sleep(wait / 2).await;
@@ -289,13 +291,15 @@ impl MemberHandle {
         let mut endpoint = self.endpoint();
         let link = self.open_link().filter(|link| link.is_open());
         let Some(link) = link else { return self.dialer.probe(&endpoint, time_limit).await };
-        // A name lookup may take longer than the whole check, and holds a thread even after the check has ended.
+        // Probe the connection's IP address instead of the host name: a DNS lookup may take longer than the whole
+        // check, and occupies a thread even after the check has ended.
         if let Some(address) = link.remote_address() {
             endpoint.address = address.into();
         }
         let proven = async {
             if link.prove().await.is_err() {
-                // A closed connection doesn't mean a dead member: the node may have restarted.
+                // Let the probe over a new connection decide. A closed connection doesn't mean a dead member: the node
+                // may have restarted.
                 pending::<()>().await;
             }
         };
@@ -359,7 +363,7 @@ impl MemberHandle {
     }
 }
 
-/// Dials all addresses, each a little after the one before, and keeps the first connection or else the last failure.
+/// Dials all addresses with staggered starts, and returns the first connection, or else the last failure.
 async fn dial_one_of(
     dialer: &dyn Dialer,
     endpoints: Vec<MemberAddress>,
@@ -376,7 +380,8 @@ async fn dial_one_of(
     while let Some((outcome, endpoint)) = dials.next().await {
         match outcome {
             Ok(link) => return Ok((link, endpoint)),
-            // A stopped container's IP address goes to the next container, whose state says nothing about this member.
+            // Ignore a different node at an address other than the configured one. A stopped container's IP address is
+            // reused by the next container, so this says nothing about the member.
             Err(MemberFailureKind::OtherNode { .. }) if endpoint != *configured => {}
             Err(failure_kind) => failure = failure_kind,
         }
@@ -404,12 +409,13 @@ const HEAD_START: Duration = Duration::from_millis(50);
 /// How long the result of a liveness check is reused.
 const LIVENESS_FRESH_FOR: Duration = Duration::from_millis(50);
 
-/// How long a link is observed to decide whether it is in use. With packet loss, a link may stall for seconds.
+/// The window over which traffic is measured to decide whether a connection is still transferring data. It is long
+/// because packet loss can stall a link for seconds.
 const PACE_INTERVAL: Duration = Duration::from_secs(8);
 
-/// A link is in use if it moves this many bytes in `PACE_INTERVAL`. That is several times more than liveness checks
-/// need, and less than congestion control sends over a long-distance link after repeated losses.
+/// The minimum bytes per `PACE_INTERVAL` for a connection to count as transferring data. That is several times more
+/// than liveness checks need, and less than congestion control sends over a long-distance link after repeated losses.
 const PACE_BYTES: u64 = 32 << 10;
 
-/// The pause between liveness checks of a member that is alive and hasn't responded yet.
+/// The pause between liveness checks of a member that is alive but hasn't responded to the pending request yet.
 const PROBE_INTERVAL: Duration = Duration::from_millis(250);

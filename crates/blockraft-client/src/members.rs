@@ -47,10 +47,12 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`ChangeMembersError`]. A refused or unfinished change is an outcome.
+    /// [`ChangeMembersError`]. A change that the cluster refuses or doesn't finish isn't an error; the returned outcome
+    /// reports it.
     pub async fn change_members(&self, change: MembershipChange) -> Result<ChangeMembersOutcome, ChangeMembersError> {
         let changed = self.ask_for_change(Operation::ChangeMembers(change.clone())).await;
-        // The refusal has no field for a cause.
+        // The `Forbidden` refusal gives no cause, so check the members' reports to see whether the removal would lose a
+        // last copy.
         if let Err(ChangeMembersError::Refused { reason: GiveUpReason::Forbidden, .. }) = &changed
             && let MembershipChange::Reconfigure { remove, .. } = &change
             && !remove.is_empty()
@@ -74,7 +76,8 @@ impl Client {
         change: MembershipChange,
     ) -> Result<ChangeMembersOutcome, ChangeMembersError> {
         match self.ask_for_change(Operation::ChangeMembersAcceptingDataLoss(change.clone())).await {
-            // A node of release 0.7.0 checks no copies.
+            // A node of release 0.7.0 doesn't support this request. It doesn't check for last copies either, so the
+            // ordinary request has the same effect there.
             Err(ChangeMembersError::Refused { reason: GiveUpReason::Malformed, .. }) => {
                 self.change_members(change).await
             }
@@ -86,7 +89,8 @@ impl Client {
         let mut attempts = self.pool.attempts();
         let response = self.pool.ask(&operation, RequestKind::Repeatable, &mut attempts).await;
         match response.map(|response| response.result) {
-            // An earlier attempt without a response may have begun the change.
+            // Report `Changed` instead of `AlreadySo`: an earlier attempt whose response was lost may have made the
+            // change.
             Ok(OperationResult::ChangeMembers { outcome: ChangeMembersOutcome::AlreadySo })
                 if attempts.unknown().is_some() =>
             {

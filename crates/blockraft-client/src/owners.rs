@@ -1,4 +1,4 @@
-//! The owners of pins. Changes of owners need the client `admin`.
+//! Manages the owners of pins. Only the client `admin` may change owners.
 
 use blockraft_blocks::Cid;
 use blockraft_protocol::client::owner::{GRANTS_MAX, OWNERS_MAX};
@@ -79,7 +79,7 @@ impl Client {
 }
 
 impl PinSet {
-    /// Removes pins like [`remove`](Self::remove), and also names the owners whose pins of `root` remain.
+    /// Removes pins like [`remove`](Self::remove), and also returns the owners whose pins of `root` remain.
     ///
     /// # Errors
     ///

@@ -49,7 +49,7 @@ impl PinSet {
 }
 
 impl PinList {
-    /// Skips the complete pins without a name, because listing them reads all blocks that have links.
+    /// Skips the complete unnamed pins. Listing those is expensive, because it reads all blocks that have links.
     #[must_use]
     pub fn without_nameless(mut self) -> Self {
         self.found.retain(|pin| !(pin.name.is_empty() && pin.is_complete));

@@ -8,7 +8,7 @@ use crate::pool::MemberResponse;
 use crate::references::check;
 
 impl PinSet {
-    /// A page of pins with their owners, sizes, times and states, as of now.
+    /// Returns a page of the pins that match `search`, with their current owners, sizes, times and states.
     ///
     /// # Errors
     /// See [`DagError`].

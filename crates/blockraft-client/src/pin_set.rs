@@ -1,4 +1,4 @@
-//! The pins of a cluster: one way to set, remove and list them.
+//! `PinSet`, the API for adding, removing and listing a cluster's pins.
 
 use async_trait::async_trait;
 use blockraft_blocks::Cid;
@@ -14,7 +14,8 @@ use crate::scoped_import::ScopedImport;
 
 /// The pins of the cluster. Pinned blocks can be neither deleted nor collected.
 ///
-/// Each change takes effect once, also if a node dies meanwhile. The set is a [`PinningBackend`] for [`blockraft_files::keep`].
+/// Each change takes effect once, even if a node crashes during the call. The set is a [`PinningBackend`] for
+/// [`blockraft_files::keep`].
 ///
 /// # Examples
 /// ```
@@ -42,7 +43,8 @@ impl Client {
 }
 
 impl PinSet {
-    /// Sets and removes pins of this owner, within its rights and its quota. Listings still have all pins.
+    /// Makes this set add and remove pins on behalf of `owner`, subject to that owner's rights and quota. Listings
+    /// still include all pins.
     #[must_use]
     pub fn of_owner(mut self, owner: &str) -> Self {
         self.terms.owner = Some(owner.to_owned());

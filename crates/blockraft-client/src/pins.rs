@@ -16,14 +16,14 @@ use crate::old_node::UPGRADE_NODE;
 use crate::pool::{ClusterRequestError, MemberResponse, RequestKind};
 use crate::unavailable::Unavailable;
 
-/// A page of unpinned blocks that were collected, or counted.
+/// The result of one page of a GC run: the unpinned blocks that were deleted, or only counted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct GcPage {
-    /// How many blocks.
+    /// The number of blocks.
     pub blocks: u64,
-    /// The length of the blocks in bytes.
+    /// The total size of the blocks in bytes.
     pub bytes: u64,
-    /// The `after` for the next page; `None` at the end.
+    /// The cursor to pass as `after` to get the next page; `None` on the last page.
     pub next: Option<Multihash>,
 }
 
@@ -51,20 +51,20 @@ pub enum DagError {
     /// The pin can't be set.
     #[error("{reason}")]
     Impossible {
-        /// The reason, as the node says.
+        /// The reason, as the node reports it.
         reason: String,
     },
-    /// Nothing is collected, because an open import may need any block, or a DAG is being pinned. Also returned during
-    /// an [alarm](crate::CatalogAudit::alarm).
+    /// GC deleted nothing, because an open import may need any block, or a DAG is being pinned. Also returned during a
+    /// catalog audit [alarm](crate::CatalogAudit::alarm).
     #[error("blocks are being imported or pinned: garbage collection can run once that has finished")]
     HeldByImport,
     /// Too many imports are open.
     #[error("too many imports are open; retry when some have finished or expired")]
     TooManyImports,
-    /// The import has expired. Blocks that it found may have been collected since: put them again.
+    /// The import has expired. The blocks that it protected may have been garbage-collected since: put them again.
     #[error("the import has expired: blocks that it relied on may have been garbage collected")]
     ImportExpired,
-    /// The reference is not as expected, and was not changed. Read the reference again.
+    /// The reference doesn't have the expected target, and was not changed. Read the reference again.
     #[error("the reference was changed meanwhile")]
     ReferenceDiffers,
     /// The name is too long.
@@ -73,13 +73,13 @@ pub enum DagError {
         /// The length of the name in bytes.
         bytes: usize,
     },
-    /// Nothing was done, since a member isn't known to run a release with these requests.
+    /// Nothing was done, because a member isn't known to run a release that supports the request.
     #[error("node {node} isn't known to run a release that supports the request: upgrade the node, or start it")]
     MemberTooOld {
         /// The member.
         node: NodeId,
     },
-    /// The node runs a release without these requests.
+    /// The node runs an older release that doesn't support the request.
     #[error("node {node} {UPGRADE_NODE}")]
     TooOld {
         /// The member that got the request.
@@ -93,7 +93,7 @@ pub enum DagError {
         /// The reason.
         reason: GiveUpReason,
     },
-    /// The node's response makes no sense.
+    /// The node's response isn't a valid result for the request.
     #[error("node {node} sent a response that this release doesn't recognise")]
     Unexpected {
         /// The member that got the request.
@@ -102,7 +102,8 @@ pub enum DagError {
 }
 
 impl Client {
-    /// Collects unpinned blocks, or counts them, on a page of the listing that starts after `after`.
+    /// Runs GC on one page of the block listing, starting after `after`: deletes the unpinned blocks or only counts
+    /// them, depending on `purpose`.
     ///
     /// **All blocks without a pin are deleted**, even a block that was put a moment ago. The exception is blocks that
     /// an open [import](Self::open_import) put or found. Only the client `admin` may remove blocks.
@@ -158,8 +159,8 @@ impl Client {
         }
     }
 
-    /// The CID of a listed root. For the placeholder of an identity CID, the CID's bytes are read from the placeholder
-    /// block.
+    /// Returns the CID of a root from a pin listing. An identity CID is listed as a placeholder block, so that block is
+    /// fetched to recover the CID.
     pub(crate) async fn pinned_cid(&self, root: DagNodeId) -> Result<Cid, DagError> {
         if !IdentityCidPlaceholder::marks(root.codec) {
             return Ok(cid(&root));
@@ -179,7 +180,8 @@ impl Client {
     ) -> BoxFuture<'_, Result<MemberResponse<DagResult>, DagError>> {
         Box::pin(async move {
             let effect = match &operation {
-                // A retry that is applied late would undo the writes that came in between.
+                // Don't retry GC deletions after an unknown outcome: a duplicate that is applied late would undo the
+                // writes made in between.
                 DagOperation::Sweep { .. } | DagOperation::Collect { purpose: GcRunMode::Remove, .. } => {
                     RequestKind::Write
                 }
@@ -207,7 +209,8 @@ impl Client {
         let mut attempts = self.pool.attempts();
         let response = map_response(Box::pin(self.pool.write(&[], operation, &mut attempts)).await);
         match (response, attempts.unknown()) {
-            // After a lost response, the change may still be carried out.
+            // Report an unknown outcome despite the refusal: an earlier attempt whose response was lost may still be
+            // carried out.
             (Err(DagError::MemberTooOld { .. }), Some(node)) => Err(DagError::Unknown { node }),
             (response, _) => response,
         }
@@ -241,5 +244,5 @@ fn first(missing: &[Cid]) -> String {
     missing.first().map_or_else(|| "none".to_owned(), ToString::to_string)
 }
 
-/// The number of blocks that one request examines.
+/// The maximum number of blocks that one GC or survey request examines.
 const PAGE: u32 = 1_000;

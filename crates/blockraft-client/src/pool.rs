@@ -1,4 +1,4 @@
-//! The shared state of a client, and the path of a request to a member that responds.
+//! The state that a client's clones share, and the code that sends a request with retries and failover.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -42,7 +42,7 @@ pub(crate) struct MemberPool {
     seen: Mutex<ObservedPositions>,
     request_permits: Semaphore,
     pub(crate) session: CurrentSession,
-    /// Has a receiver for each scoped import that isn't ended yet.
+    /// Counts the scoped imports that haven't ended yet: each one holds a receiver of this channel.
     pub(crate) scoped_imports: watch::Sender<()>,
     pub(crate) duplicates: DuplicateBlockPredictor,
     pub(crate) small_puts: WriteBatcher<Block, Result<PutOutcome, PutError>>,
@@ -66,8 +66,8 @@ struct ObservedPositions {
 pub(crate) enum RequestKind {
     /// The request has no effect, and may be repeated after any outcome.
     Read,
-    /// The request may be repeated after any outcome, but once a response was lost, only another response tells the
-    /// outcome.
+    /// The request may be repeated after any outcome. Once a response has been lost, the outcome stays unknown until a
+    /// later attempt gets a response.
     Repeatable,
     /// The request may be repeated only if it was certainly not carried out.
     Write,
@@ -142,7 +142,7 @@ impl MemberPool {
         self.seen.lock().last
     }
 
-    /// Makes `position` the oldest position for later reads.
+    /// Records `position`, so that later reads see a state that is at least this recent.
     pub(crate) fn observe(&self, position: Position) {
         let mut seen = self.seen.lock();
         seen.highest = position.max(seen.highest);
@@ -198,7 +198,8 @@ impl MemberPool {
         let mut checks = 0;
         while self.leader_route.leader() == Some(leader) {
             sleep(LEADER_CHECKED_EVERY).await;
-            // The current member comes first. It may be dead, or cut off with the leader, so the others follow in turn.
+            // Ask the current member who leads, then the others in turn: the current member may be dead, or partitioned
+            // together with the leader.
             let slots = self.known_members.slots();
             let current = self.current();
             let mut others: Vec<_> =
@@ -288,8 +289,8 @@ impl MemberPool {
         self.seen.lock().full.and_then(|(node, when)| (then <= when).then_some(node))
     }
 
-    /// The error at the deadline. If no attempt has failed, the operation spent its time behind the client's other
-    /// requests, and the current member counts as busy.
+    /// Builds the error to return at the deadline. If no attempt has failed, the operation spent its time queued behind
+    /// the client's other requests, and the current member is reported as busy.
     pub(crate) fn too_late(&self, attempts: &mut RetryState) -> Unavailable {
         let slots = self.known_members.slots();
         if attempts.unavailable(&slots).members.is_empty() {
@@ -318,7 +319,8 @@ impl MemberPool {
         attempts: &mut RetryState,
     ) -> Result<Q::Output, AttemptError> {
         let deadline = attempts.deadline();
-        // Writes that wait at a replaced leader may hold all permits, and only a background request ends their wait.
+        // Background requests take no permit. Writes stuck at a deposed leader may hold all permits, and only a
+        // background request can discover the new leader and end their wait.
         let permit_count = u32::from(kind != RequestKind::Background);
         let _request_id = tokio::select! {
             permit = self.request_permits.acquire_many(permit_count) => permit,
@@ -326,7 +328,8 @@ impl MemberPool {
         };
         let timeout = DIAL_TIMEOUT.min(deadline.saturating_duration_since(Instant::now()));
         let link = slot.link(timeout).await.map_err(AttemptError::Elsewhere)?;
-        // Detect a dead member before the write is sent, because afterwards the outcome would be unknown.
+        // Check that the member is alive before sending a write: if it is found dead afterwards, the outcome is
+        // unknown.
         if matches!(kind, RequestKind::Repeatable | RequestKind::Write) {
             tokio::select! {
                 proven = slot.prove(&link, self.options.silence_min) => proven.map_err(AttemptError::Elsewhere)?,
@@ -358,8 +361,8 @@ impl MemberPool {
                 slot.forget(&link);
                 return Err(AttemptError::Elsewhere(link.silence()));
             }
-            // Both ends have the same limits, so every encoded request fits the connection; a request over the limits
-            // would not have been sent.
+            // This shouldn't happen: both ends have the same limits, so every encoded request fits. An oversized
+            // request isn't sent, so it is safe to try another member.
             Err(RequestError::TooLarge { .. }) => return Err(AttemptError::Elsewhere(MemberFailureKind::Malformed)),
             Err(_unknown) => {
                 slot.forget(&link);
@@ -412,8 +415,9 @@ const DIAL_TIMEOUT: Duration = Duration::from_millis(250);
 /// How often a client asks who leads, while a write waits at the leader.
 const LEADER_CHECKED_EVERY: Duration = Duration::from_millis(100);
 
-/// How often one member is asked in a row. A briefly slow write must not make the client connect to all members.
+/// How many consecutive leader checks go to the same member before the next member is asked. This keeps a briefly slow
+/// write from making the client connect to all members.
 const CHECKS_PER_MEMBER: usize = 5;
 
-/// How long a caller waits for the end of an import. The cluster may be out of reach.
+/// The maximum time that a caller waits for an import to end, since the cluster may be unreachable.
 pub(crate) const END_TIMEOUT: Duration = Duration::from_secs(5);

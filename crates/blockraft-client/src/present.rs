@@ -20,9 +20,10 @@ impl MemberPool {
         if !self.duplicates.should_query(bytes) || is_in_session && self.may_change_yet() {
             return Vec::new();
         }
-        // The bytes are at hand, so sending them is better than waiting long for a response.
+        // Use a short timeout for the presence query: sending the blocks is better than waiting long for a response.
         let mut attempts = RetryState::new(QUERY_TIME_MAX.min(self.options.request_time_max / 4));
-        // The empty block is complete without bytes, so a request can't ask for its name alone.
+        // Leave out the empty block: a presence query is a put without bytes, which for the empty block would be a real
+        // put.
         let is_asked = |(_, block): &(usize, &Block)| !block.bytes().is_empty();
         let mut asked: Vec<usize> = blocks.iter().enumerate().filter(is_asked).map(|(index, _)| index).collect();
         for _ in 0..ABSENT_MAX {
@@ -32,8 +33,8 @@ impl MemberPool {
             }
             match self.ask(&Operation::Put { blocks: names }, RequestKind::Read, &mut attempts).await {
                 Ok(_) => return asked,
-                // The blocks before the absent one are present, but as of an unknown position: the client asks again,
-                // without the absent block.
+                // Block `number` is absent. The blocks before it are present, but the refusal doesn't say as of which
+                // log position, so repeat the query without the absent block.
                 Err(ClusterRequestError::Refused { reason: GiveUpReason::HashMismatch { number }, .. })
                     if (number as usize) < asked.len() =>
                 {
@@ -46,8 +47,8 @@ impl MemberPool {
         Vec::new()
     }
 
-    /// Whether an abandoned write may still be carried out. The next write in the session rules that out; a presence
-    /// query doesn't.
+    /// Whether a cancelled write of this client may still be applied. The next write in the session prevents that, but
+    /// a presence query doesn't.
     fn may_change_yet(&self) -> bool {
         self.session.0.try_lock().map_or(true, |session| session.as_ref().is_some_and(|session| session.is_open()))
     }

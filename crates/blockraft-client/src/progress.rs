@@ -28,7 +28,8 @@ pub(crate) async fn until_stalled(
     attempts: &mut RetryState,
     overdue: impl Future<Output = ()>,
 ) {
-    // The traffic of other readers must not prolong a request that keeps failing.
+    // Don't extend the deadline for bucket reads if this node has already failed the request: other readers' traffic
+    // would prolong a request that keeps failing.
     let blocks = operation.blocks();
     let reads = operation.reads_blocks() && !attempts.doubts(node);
     let bytes: u64 = blocks.iter().map(|block| block.bytes.len() as u64).sum();
@@ -69,7 +70,8 @@ async fn until_step(link: &dyn MemberConnection, blocks: &[UnverifiedBlock], dea
             lowest = u64::MAX;
             continue;
         };
-        // The count falls when the node loses a connection.
+        // Measure progress from the lowest byte count seen, because the count drops when the node loses a connection to
+        // a peer.
         lowest = lowest.min(delivered);
         if delivered - lowest >= STEP_BYTES {
             return;
@@ -77,7 +79,8 @@ async fn until_step(link: &dyn MemberConnection, blocks: &[UnverifiedBlock], dea
     }
 }
 
-/// Resolves when the node has read [`STEP_BYTES`] from its bucket; for a put, when the node waits for uploads.
+/// Resolves when the node has read another [`STEP_BYTES`] from its bucket or, for a put, when the node reports that
+/// puts are waiting for uploads to the bucket.
 async fn until_bucket_step(link: &dyn MemberConnection, deadline: Instant, reads: bool) {
     sleep_until(deadline.checked_sub(STEP_TIME_MAX).unwrap_or(deadline)).await;
     let mut first = None;
@@ -106,14 +109,16 @@ async fn until_bucket_step(link: &dyn MemberConnection, deadline: Instant, reads
 /// may belong to other readers.
 pub(crate) const BUCKET_DELAY_MAX: Duration = Duration::from_secs(3_600);
 
-/// The bytes that count as progress: far more than an idle connection sends. A shorter put gets no further time.
+/// The minimum number of transferred bytes that counts as progress: far more than an idle connection sends. A put
+/// smaller than this gets no deadline extension.
 const STEP_BYTES: u64 = 64 << 10;
 
 /// How long a put may continue after its last progress. With packet loss, a link may stall for seconds; and after the
-/// last byte, the node may take 10 s for the log entry.
+/// last byte, the node may take 10 s to commit the log entry.
 const STEP_TIME_MAX: Duration = Duration::from_secs(20);
 
-/// The minimum accepted rate of a put, whose copies share a link with each other and with other puts.
+/// The minimum transfer rate, in bytes per second, for which a put's deadline is extended. It is low because a put's
+/// copies share a link with each other and with other puts.
 const BYTES_PER_SECOND_MIN: u64 = 4 << 10;
 
 /// The maximum extension of a deadline. By then the node has given up on the put.
@@ -122,6 +127,6 @@ const DELAY_MAX: Duration = Duration::from_secs(600);
 /// The pause before each progress query.
 const QUERY_INTERVAL: Duration = Duration::from_secs(2);
 
-/// The maximum number of blocks named in a progress query, so that the queries don't look like a transfer on the
-/// client's own link.
+/// The maximum number of multihashes in a progress query. Queries stay small so that the client doesn't mistake them
+/// for a block transfer on its own connection.
 const NAMES_MAX: usize = 16;

@@ -27,9 +27,9 @@ pub enum UnknownOutcomePolicy {
     /// Repeat the put in the client's session, where each block is put once, until the outcome is known or the deadline
     /// has passed.
     ///
-    /// After full disks or a batch that was put in part, the client then tries to learn each block's outcome or to rule
-    /// the put out. Otherwise the call ends with [`PutError::Unknown`], and the put may still be carried out, until a
-    /// later write of the same block by this client is done.
+    /// If disks were full or a batch was partly applied, the client then tries to determine each block's outcome, or to
+    /// make sure that the put can no longer be applied. Otherwise the call ends with [`PutError::Unknown`], and the put
+    /// may still be carried out, until a later write of the same block by this client is done.
     #[default]
     Resolve,
     /// Put outside of any session, and return [`PutError::Unknown`].
@@ -61,14 +61,14 @@ impl Client {
         if on_unknown == UnknownOutcomePolicy::Resolve && block.bytes().len() <= SMALL_BYTES_MAX {
             return SMALL_PUTS.carry_out(self, block, deadline).await;
         }
-        // Boxed, or the future of every small put would be as large.
+        // Box this large future, so that it doesn't increase the size of every small put's future.
         let mut outcomes = Box::pin(self.put_batch(vec![block], on_unknown, deadline)).await;
         outcomes.pop().expect("a batch of one block has one outcome")
     }
 
     /// Puts blocks, many in each request, and returns the outcomes in the order given.
     ///
-    /// A failure concerns only the blocks of its batch.
+    /// A failed request affects only the blocks in its batch.
     pub async fn put_many(
         &self,
         blocks: Vec<Block>,
@@ -91,7 +91,7 @@ impl Client {
         putting.buffered(options.batches_max.max(1)).concat().await
     }
 
-    /// Whether a put has spent its time behind other puts, which wait for uploads to the bucket.
+    /// Whether a put timed out only because it was queued behind other puts that are waiting for uploads to the bucket.
     async fn is_behind_paced_puts(&self, why: &Unavailable, started: Instant) -> bool {
         started.elapsed() < BUCKET_DELAY_MAX
             && why.members.iter().all(|member| matches!(member.failure, MemberFailureKind::Busy))
@@ -159,7 +159,7 @@ impl Client {
                         attempts = self.pool.attempts();
                     }
                     Err(error) => {
-                        // After a refusal of one block, the others are put without it.
+                        // If the refusal is about one specific block, fail only that block and retry the others.
                         let named = match &error {
                             ClusterRequestError::Refused {
                                 reason: GiveUpReason::BlockTooLong { number, .. }, ..
@@ -192,7 +192,7 @@ impl Client {
     }
 }
 
-/// Puts of small blocks, which share requests when many are asked for at once.
+/// Batches concurrent puts of small blocks into shared requests.
 static SMALL_PUTS: BatchedWriteKind<Client, Block, Result<PutOutcome, PutError>> = BatchedWriteKind {
     write_batcher: |client| &client.pool.small_puts,
     name: |block| *block.multihash(),

@@ -1,4 +1,4 @@
-//! Gets the announced blocks of a file early, so that the round trips to a bucket overlap.
+//! Prefetches the blocks that a file reader says it will need, so that the round trips to the bucket overlap.
 
 use std::sync::{Arc, Weak};
 
@@ -13,8 +13,8 @@ use tokio::sync::OnceCell;
 use crate::access::ClientWithConsistency;
 
 impl ClientWithConsistency {
-    /// Returns a `BlockAccess` that prefetches, for long files. If the node has cold blocks, up to four further
-    /// requests are in flight or buffered.
+    /// Returns a `BlockAccess` that prefetches the blocks of long files. If the node has cold blocks (stored only in
+    /// the bucket), up to four additional requests are in flight or buffered.
     #[must_use]
     pub fn reading_ahead(self) -> impl BlockAccess {
         BlockPrefetcher { access: self, is_cold: Arc::default(), groups: Mutex::default() }
@@ -24,7 +24,8 @@ impl ClientWithConsistency {
 #[derive(Debug)]
 struct BlockPrefetcher {
     access: ClientWithConsistency,
-    /// Whether the node has cold blocks. Queried at the first announcement, so a short file costs no extra request.
+    /// Whether the node has cold blocks (stored only in the bucket). Queried at the first prefetch hint, so that a
+    /// short file costs no extra request.
     is_cold: Arc<OnceCell<bool>>,
     groups: Mutex<Vec<Weak<PrefetchGroup>>>,
 }

@@ -13,7 +13,7 @@ use crate::pool::MemberResponse;
 pub struct ReferencePage {
     /// The references, in the order of the bytes of their names.
     pub references: Vec<ListedReference>,
-    /// The `after` for the next page; `None` at the end.
+    /// The cursor to pass as `after` to get the next page; `None` on the last page.
     pub next: Option<String>,
 }
 
@@ -60,7 +60,7 @@ impl Client {
         }
     }
 
-    /// Sets, moves or deletes a reference, provided that the reference is as expected.
+    /// Sets, moves or deletes a reference, provided that its current target is the expected one (compare-and-swap).
     ///
     /// The reference keeps its current target pinned, as far as the blocks are present. It can also
     /// [keep earlier versions](Self::keep_versions).
@@ -81,7 +81,8 @@ impl Client {
     }
 }
 
-/// Rejects a name that is too long. A node would refuse it in the same way as a request of a later release.
+/// Rejects a name that is too long. This is checked on the client because the node's refusal would look like that of a
+/// request that its release doesn't support.
 pub(crate) const fn check(name: &str) -> Result<(), DagError> {
     if name.len() > NAME_BYTES_MAX { Err(DagError::NameTooLong { bytes: name.len() }) } else { Ok(()) }
 }

@@ -16,7 +16,7 @@ use crate::unavailable::MemberFailureKind;
 /// A member with its response.
 pub type QueriedMember = (MemberAddress, Result<NodeStatus, StatusError>);
 
-/// Asks for the reports of the nodes that returned their status.
+/// Requests a health report from each node that returned its status.
 pub async fn reports(client: &Client, nodes: &[QueriedMember]) -> ClusterObservations {
     let observe = async |(member, status): &QueriedMember| {
         let observation = match status {
@@ -28,7 +28,7 @@ pub async fn reports(client: &Client, nodes: &[QueriedMember]) -> ClusterObserva
     ClusterObservations { members: join_all(nodes.iter().map(&observe)).await, has_read_failed: false }
 }
 
-/// As [`reports`], and tries a linearizable read if the verdict needs one.
+/// As [`reports`], but also tries a linearizable read if the health verdict depends on whether one succeeds.
 pub async fn observe(client: &Client, nodes: &[QueriedMember]) -> ClusterObservations {
     let mut seen = reports(client, nodes).await;
     if seen.needs_read() {
@@ -56,7 +56,7 @@ fn why_silent(error: &StatusError) -> MissingReportReason {
     let StatusError::Unreachable(unreachable) = error else { return MissingReportReason::Unreachable(None) };
     match &unreachable.failure {
         MemberFailureKind::OtherNode { found: NodeId(0) } => MissingReportReason::NotAdmitted,
-        // The other members may know more.
+        // Give no cause for a plain timeout: the other members' reports may explain it better.
         MemberFailureKind::Connecting | MemberFailureKind::NoResponse => MissingReportReason::Unreachable(None),
         failure => MissingReportReason::Unreachable(Some(failure.to_string())),
     }
@@ -81,7 +81,7 @@ pub fn of_leader(nodes: &[QueriedMember]) -> Option<&GroupStatus> {
     leading.filter_map(|(_, status)| group(status.as_ref().ok()?)).max_by_key(|group| group.term)
 }
 
-/// The status of the node's group. A node has only one so far.
+/// The status of the node's Raft group. A node currently has only one.
 #[must_use]
 pub fn group(status: &NodeStatus) -> Option<&GroupStatus> {
     status.groups.first()

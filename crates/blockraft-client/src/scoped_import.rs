@@ -1,4 +1,4 @@
-//! An import that ends with its upload.
+//! An import that is ended automatically when its value is dropped.
 
 use std::ops::Deref;
 
@@ -20,7 +20,8 @@ pub struct ScopedImport {
 }
 
 impl ScopedImport {
-    /// A task opens the import, so that the import also ends if the caller leaves before the import is open.
+    /// Opens a scoped import. The request runs in a spawned task, so that the import is ended even if the caller is
+    /// cancelled while it is being opened.
     pub(crate) async fn open(client: Client) -> Result<Self, DagError> {
         let (tell, opened) = oneshot::channel();
         let (in_use, unused) = oneshot::channel();
@@ -34,7 +35,7 @@ impl ScopedImport {
             let Some(import) = id else { return };
             let _dropped = unused.await;
             match client.end_import(import).await {
-                // A publication ends the import, too.
+                // `ImportExpired` is expected here if publishing a reference has already ended the import.
                 Ok(()) | Err(DagError::ImportExpired) => {}
                 Err(error) => tracing::info!(%import, error = &error as &dyn std::error::Error, "import_not_ended"),
             }

@@ -27,8 +27,8 @@ struct AbandonedCommands {
     names: Vec<Multihash>,
 }
 
-/// Commands of a session whose outcomes are awaited. Dropping the value, also by cancellation, abandons the commands:
-/// if they are not carried out before a later command, they never will be.
+/// Session commands whose outcomes a caller is waiting for. Dropping this value, for example on cancellation, abandons
+/// the commands: unless they are applied before a later command, they never will be.
 #[derive(Debug)]
 pub(crate) struct PendingCommands {
     session: Arc<Session>,
@@ -46,11 +46,11 @@ impl Session {
     /// Starts a command for each block. Waits while too many commands have no response yet.
     ///
     /// If an abandoned command concerns one of the blocks, also waits for all commands before the abandoned one: only
-    /// then does the new request id rule the abandoned command out.
+    /// then does the new request id prevent the abandoned command from being applied later.
     pub(crate) async fn begin(self: &Arc<Self>, names: Vec<Multihash>) -> PendingCommands {
         loop {
             let mut ended = std::pin::pin!(self.ended.notified());
-            // Enabled before the check, so that no notification is missed.
+            // Register for notifications before checking the condition, so that none is missed.
             ended.as_mut().enable();
             let first = if self.must_wait(&names) { None } else { self.sequencer.lock().begin(names.len() as u64) };
             if let Some(first) = first {
@@ -61,7 +61,8 @@ impl Session {
     }
 
     fn must_wait(&self, names: &[Multihash]) -> bool {
-        // No command has this sequence number, so the request id names the session's oldest command without a response.
+        // Find the session's oldest command without a response, by building a request id for a sequence number that no
+        // command has.
         let first_unanswered = self.sequencer.lock().request_id(SessionSequenceNumber(u64::MAX)).first_unanswered;
         let is_ours = |abandoned: &AbandonedCommands| abandoned.names.iter().any(|name| names.contains(name));
         self.abandoned.lock().iter().any(|abandoned| first_unanswered <= abandoned.last && is_ours(abandoned))
@@ -74,7 +75,8 @@ impl Session {
 }
 
 impl PendingCommands {
-    /// The request id of the first command. It also names the oldest command that has no response yet.
+    /// The request id of the first command. It also contains the sequence number of the session's oldest command that
+    /// has no response yet.
     pub(crate) fn request_id(&self) -> RequestId {
         self.session.sequencer.lock().request_id(self.first)
     }

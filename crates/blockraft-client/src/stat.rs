@@ -30,7 +30,7 @@ pub enum StatError {
 }
 
 impl Client {
-    /// Whether a block is visible. Bytes inside an identity CID always are.
+    /// Whether the cluster has a block. Always true for an identity CID, which contains its bytes.
     ///
     /// # Errors
     ///
@@ -39,7 +39,8 @@ impl Client {
         Ok(self.stat(target, consistency).await?.is_some())
     }
 
-    /// The length of a block in bytes; `None` if it is absent. `consistency` decides how certain the absence is.
+    /// The length of a block in bytes; `None` if it is absent. `consistency` determines how up to date a `None` must
+    /// be.
     ///
     /// # Errors
     ///

@@ -71,9 +71,9 @@ impl Client {
         })
     }
 
-    /// The status of all nodes, each in its own view: nodes that the client knows, and nodes that their responses name.
+    /// Asks every node for its own status: the nodes that the client knows, and any others listed in their responses.
     ///
-    /// A node without a response is left out if the [furthest] node doesn't name it as a member.
+    /// A node that doesn't respond is left out if the [furthest] node doesn't list it as a member.
     pub async fn status_all(&self) -> Vec<(MemberAddress, Result<NodeStatus, StatusError>)> {
         let mut asked: Vec<(MemberAddress, Result<NodeStatus, StatusError>)> = Vec::new();
         let ask = async |slot: &MemberHandle| {
@@ -90,7 +90,8 @@ impl Client {
             responses.iter().filter_map(|(_, status)| status.as_ref().ok()).for_each(|said| self.pool.learn(said));
             asked.extend(responses);
         }
-        // A response may have named a new address for a silent node.
+        // Retry the unresponsive nodes that may have moved: another node's response may have reported their new
+        // address.
         for (member, status) in asked.iter_mut().filter(|(_, status)| status.is_err()) {
             if let Some(slot) = self.pool.known_members.slot(member.node).filter(|slot| slot.may_have_moved()) {
                 (*member, *status) = ask(&slot).await;
@@ -125,7 +126,7 @@ impl Client {
                 let failure = match self.pool.attempt(slot, &Operation::Status, RequestKind::Read, deadline).await {
                     Ok(OperationResult::Status(status)) => return Ok(status),
                     Ok(_) => unreachable!("the pool returns only responses that match the request type"),
-                    // The dial continues.
+                    // The connection is still being established in the background, so try again until the deadline.
                     Err(AttemptError::Elsewhere(MemberFailureKind::Connecting)) if Instant::now() < deadline => {
                         continue;
                     }

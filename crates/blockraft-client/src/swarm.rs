@@ -1,4 +1,4 @@
-//! Requests about the IPFS network, at one member or at any that takes them.
+//! Requests about the IPFS network, sent to a specific member or to any member that accepts them.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -23,7 +23,7 @@ use crate::unavailable::{MemberFailureKind, Unavailable};
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
 pub enum SwarmError {
-    /// The cluster didn't respond, refuses, or runs an older release; or the pin can't be set.
+    /// The cluster didn't respond, refused the request, or runs an older release; or the pin can't be added.
     #[error(transparent)]
     Cluster(#[from] DagError),
     /// The member that must handle the request is unreachable.
@@ -31,10 +31,10 @@ pub enum SwarmError {
     Away {
         /// The member.
         node: NodeId,
-        /// What happened.
+        /// Why the member couldn't be reached.
         failure: MemberFailureKind,
     },
-    /// Each member is down, or lacks a setting.
+    /// No member can handle the request: each one is down, or lacks a required setting.
     #[error("no member can serve the request ({})", reasons.join("; "))]
     NoMember {
         /// The reason for each member.
@@ -77,7 +77,7 @@ pub enum SwarmError {
     Conflict {
         /// The name of the keys.
         name: String,
-        /// Each IPNS name with its members, as a sentence.
+        /// For each conflicting key, a sentence with its IPNS name and the members that have it.
         keys: Vec<String>,
     },
 }
@@ -110,7 +110,7 @@ impl Client {
         }
     }
 
-    /// Asks one member after the other, until the settings of one allow the request.
+    /// Sends the request to one member after another, until it reaches one whose settings allow the request.
     pub(crate) async fn ask_any(&self, operation: &SwarmOperation) -> Result<MemberResponse<SwarmResult>, SwarmError> {
         let (kind, time_max) = self.kind_and_timeout(operation);
         let mut attempts = RetryState::new(time_max);
@@ -129,7 +129,8 @@ impl Client {
             };
             attempts.failed(node, MemberFailureKind::Declined { cause: cause.into() });
             if declined.insert(node) {
-                // The member that fetches may be missing in the configuration.
+                // Refresh the member list from this node: the member that can handle the request may not be in the
+                // client's configuration.
                 self.status_of(node).await.iter().for_each(|status| self.pool.learn(status));
                 continue;
             }
@@ -159,7 +160,7 @@ impl Client {
         loop {
             return Err(match self.pool.attempt(&slot, operation, kind, begun + time_max).await {
                 Ok(result) => return succeeded(node, result),
-                // The dial continues.
+                // The connection is still being established in the background, so try again until the connect timeout.
                 Err(AttemptError::Elsewhere(MemberFailureKind::Connecting))
                     if begun.elapsed() < self.pool.options.connect_time_max.min(time_max) =>
                 {
@@ -225,7 +226,8 @@ impl TypedRequest for SwarmOperation {
         Some(DecodedResponse::Refused(refusal))
     }
 
-    /// Most responses have no position.
+    /// Returns true because most swarm responses have no log position, so they must not be recorded as the last
+    /// response.
     fn is_status(&self) -> bool {
         true
     }

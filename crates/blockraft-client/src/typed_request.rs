@@ -28,16 +28,17 @@ pub(crate) trait TypedRequest: Sync {
         self.response_bytes() > 0
     }
 
-    /// The number of writes, if the request is short, may be repeated, and has only deletes or blocks of at most
-    /// `block_bytes_max`. Otherwise zero.
+    /// The number of writes in this request if it consists of small writes, otherwise zero. Such a request is short,
+    /// safe to repeat, and contains only deletes or blocks of at most `block_bytes_max`.
     fn small_writes(&self, _block_bytes_max: usize) -> usize {
         0
     }
 
-    /// Reads a response; `None` if the response doesn't match the request.
+    /// Decodes a response; `None` if the response doesn't match the request.
     fn read(&self, head: Bytes, tail: Bytes) -> Option<DecodedResponse<Self::Output>>;
 
-    /// Whether the client also sends this request in the background.
+    /// Whether this is a status-like request, which the client may also send in the background. Its response isn't
+    /// recorded as the client's last response.
     fn is_status(&self) -> bool;
 }
 
@@ -107,7 +108,7 @@ impl TypedRequest for DagOperation {
         0
     }
 
-    /// Pins read the links in blocks.
+    /// Returns true because pinning reads blocks to follow their links.
     fn reads_blocks(&self) -> bool {
         true
     }
@@ -165,15 +166,15 @@ fn fits(operation: &Operation, result: &OperationResult) -> bool {
     }
 }
 
-/// The longest block that shares a request with blocks of other callers. Nodes treat all blocks up to this length
+/// The maximum size of a block that is batched with other callers' blocks. Nodes treat all blocks up to this size
 /// alike.
 pub(crate) const SMALL_BYTES_MAX: usize = 4 << 10;
 
-/// The maximum number of bytes of blocks in a request of small writes. A heavier load stays with the client's member,
-/// so that the leader needn't send all its bytes to the other members.
+/// The maximum total size of the blocks in a request that is routed to the leader. Larger requests go to the client's
+/// current member, so that the leader doesn't have to send all their bytes to the other members.
 const SMALL_WRITES_BYTES_MAX: usize = 64 << 10;
 
-/// The longest block that every cluster accepts.
+/// The size assumed for each block when estimating the response to a get: the largest block that every cluster accepts.
 const GOT_BLOCK_BYTES: u64 = 2 << 20;
 
 /// The maximum number of bytes of blocks in a response; further blocks are left out.

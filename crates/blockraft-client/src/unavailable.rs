@@ -55,7 +55,7 @@ pub enum MemberFailureKind {
     /// The member was too busy.
     #[error("the node is busy")]
     Busy,
-    /// The member refused for now.
+    /// The member refused the request temporarily.
     #[error("{0}")]
     Refused(Refusal),
     /// The member has no readable copy of a block for now.
@@ -91,8 +91,8 @@ impl MemberFailureKind {
         )
     }
 
-    /// Whether this failure should be reported instead of the `later` one. A member's statement about itself or about a
-    /// block stays true when the member stops responding.
+    /// Whether this failure should be reported instead of the `later` one from the same member. An explicit error from
+    /// a member says more than a later timeout, and stays true when the member stops responding.
     pub(crate) const fn outweighs(&self, later: &Self) -> bool {
         let told = matches!(
             self,
@@ -152,7 +152,8 @@ impl Unavailable {
         })
     }
 
-    /// Whether full disks may be the cause. A node that waits for copies can't tell why they are missing.
+    /// Whether full disks may be the cause. This includes a node that waits for block copies on its peers, since it
+    /// can't tell why they are missing.
     #[doc(hidden)]
     #[must_use]
     pub fn may_lack_space(&self) -> bool {
@@ -192,7 +193,8 @@ fn chain(error: &dyn std::error::Error) -> String {
     text
 }
 
-/// A member on an empty volume has the id 0 until its admission.
+/// Describes the unexpected node that responded at a member's address. Id 0 means a member on an empty volume that
+/// hasn't been admitted yet.
 fn describe_responder(found: NodeId) -> String {
     match found {
         NodeId(0) => "a member waits there on an empty volume; see `blockraft members admit --help`".to_owned(),

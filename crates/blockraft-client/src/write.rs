@@ -26,8 +26,8 @@ impl MemberPool {
         self.write_keeping_request_ids(names, operation, attempts).await.map_err(|(error, _)| error)
     }
 
-    /// Like [`write`](Self::write). After an error, the caller may query the outcomes of the request ids until it drops
-    /// them.
+    /// Like [`write`](Self::write), but an error may include the pending commands. Until it drops them, the caller can
+    /// use their request ids to query the outcomes.
     pub(crate) async fn write_keeping_request_ids<Q: TypedRequest>(
         self: &Arc<Self>,
         names: &[Multihash],
@@ -42,7 +42,8 @@ impl MemberPool {
             };
             let request_id = begun.request_id();
             match self.ask(&operation(request_id), RequestKind::Repeatable, attempts).await {
-                // After an earlier attempt with an unknown outcome, the error would be `Unknown`.
+                // It is safe to retry in a new session: if an earlier attempt could have been applied, the error would
+                // be `Unknown` instead.
                 Err(ClusterRequestError::Refused { reason: GiveUpReason::SessionExpired, .. }) => {
                     self.forget(&session).await;
                 }
@@ -63,7 +64,8 @@ impl MemberPool {
         if let Some(session) = &*current {
             return Ok(Arc::clone(session));
         }
-        // A retry may open a second session; the unused session expires.
+        // Opening a session is safe to retry like a read: a retry may open a second session, but the unused one
+        // expires.
         match self.ask(&Operation::OpenSession, RequestKind::Read, attempts).await?.result {
             OperationResult::SessionOpened { session } => {
                 tracing::debug!(%session, "session_opened");

@@ -27,7 +27,7 @@ pub(crate) struct WriteBatcher<T, O> {
 /// How a client `C` carries out writes of one kind.
 pub(crate) struct BatchedWriteKind<C: 'static, T: 'static, O: 'static> {
     pub(crate) write_batcher: fn(&C) -> &WriteBatcher<T, O>,
-    /// The name of the block to write.
+    /// Returns the multihash of the block that an item writes.
     pub(crate) name: fn(&T) -> Multihash,
     /// Writes all items in one request, before the deadline. Returns an outcome per item, in the order given.
     pub(crate) write: fn(C, Vec<T>, Instant) -> BoxFuture<'static, Vec<O>>,
@@ -45,15 +45,15 @@ impl<C: Clone + Send + Sync + 'static> BatchingClient for C {}
 #[derive(Debug)]
 struct BatcherState<T, O> {
     waiting: VecDeque<QueuedWrite<T, O>>,
-    /// The number for the next write that has to wait.
+    /// The sequence number to assign to the next queued write.
     next: u64,
-    /// Requests in flight with small writes.
+    /// The number of small-write requests in flight.
     requests: usize,
-    /// How many of these requests have a single write that never waited.
+    /// How many of the requests in flight contain a single write that was never queued.
     alone: usize,
-    /// Whether an additional request has begun for the waiting writes.
+    /// Whether an extra request, beyond the usual limit, has been started for the queued writes.
     is_one_more: bool,
-    /// When a write last waited for [`WAIT_MAX`].
+    /// The last time that a write was still queued after [`WAIT_MAX`].
     late_at: Option<Instant>,
     shared: Vec<SharedBatchRequest>,
 }
@@ -73,7 +73,8 @@ struct QueuedWrite<T, O> {
 struct SharedBatchRequest {
     first: u64,
     last: u64,
-    /// The blocks of abandoned writes. The request still carries them, because it continues for the other callers.
+    /// The multihashes of writes whose callers were cancelled. These writes are still part of the request, which
+    /// continues for the other callers.
     abandoned: Vec<Multihash>,
 }
 
@@ -88,12 +89,12 @@ struct BatchPermit<'a, C: BatchingClient, T: Send + 'static, O: Send + 'static> 
 struct BatchSender<C: BatchingClient, T: Send + 'static, O: Send + 'static> {
     client: C,
     kind: &'static BatchedWriteKind<C, T, O>,
-    /// The first number of the shared request in flight.
+    /// The sequence number of the first write in the shared request that is in flight, if any.
     sending: Option<u64>,
     has_permit: bool,
 }
 
-/// A caller whose write waits or is part of a shared request. Dropping the caller abandons the write.
+/// A guard held by a caller whose write is queued or part of a shared request. Dropping the guard abandons the write.
 struct BatchedWriteGuard<'a, T, O> {
     write_batcher: &'a WriteBatcher<T, O>,
     number: u64,
@@ -138,8 +139,8 @@ impl<C: BatchingClient, T: Send + 'static, O: Send + 'static> BatchedWriteKind<C
                 if write_batcher.needs_one_more(caller.number) {
                     tokio::spawn(BatchSender::new(client.clone(), self).run());
                 }
-                // The request runs until the latest deadline of its callers, and only then reports whether it was ever
-                // sent.
+                // Wait a little beyond this caller's deadline: a shared request runs until the latest deadline of its
+                // callers, and only then reports whether it was ever sent.
                 match timeout_at(deadline + 2 * WAIT_MAX + self.overtime, outcome).await {
                     Ok(outcome) => outcome,
                     Err(_elapsed) => return (self.unknown)(client),
@@ -151,7 +152,7 @@ impl<C: BatchingClient, T: Send + 'static, O: Send + 'static> BatchedWriteKind<C
 }
 
 impl<C: BatchingClient, T: Send + 'static, O: Send + 'static> BatchSender<C, T, O> {
-    /// Takes over a request permit.
+    /// Creates a sender that takes over a request permit that the caller has already acquired.
     const fn new(client: C, kind: &'static BatchedWriteKind<C, T, O>) -> Self {
         Self { client, kind, sending: None, has_permit: true }
     }
@@ -160,7 +161,7 @@ impl<C: BatchingClient, T: Send + 'static, O: Send + 'static> BatchSender<C, T, 
     async fn run(mut self) {
         let write_batcher = (self.kind.write_batcher)(&self.client);
         loop {
-            // The callers of the last request may now have their next writes ready.
+            // Yield first, so that the callers of the last request can queue their next writes for this batch.
             yield_now().await;
             let Some((first, writes)) = write_batcher.next_request() else {
                 self.has_permit = false;
@@ -177,7 +178,7 @@ impl<C: BatchingClient, T: Send + 'static, O: Send + 'static> BatchSender<C, T, 
             self.sending = None;
             write_batcher.end(first);
             for (requester, outcome) in requesters.into_iter().zip(outcomes) {
-                // The caller may be gone.
+                // Ignore a send error: the caller may have been cancelled.
                 let _ = requester.send(outcome);
             }
         }
@@ -188,12 +189,11 @@ impl<T, O> WriteBatcher<T, O> {
     /// Waits until no shared request contains an abandoned write of the same blocks. Returns whether the wait ended
     /// before the deadline.
     ///
-    /// An abandoned write must be over once a later write of the same block is done, so the later write begins only
-    /// afterwards.
+    /// An abandoned write must not be applied after a later write of the same block, so the later write waits for it.
     pub(crate) async fn without_abandoned(&self, names: &[Multihash], deadline: Instant) -> bool {
         loop {
             let mut ended = pin!(self.ended.notified());
-            // Enabled before the check, so that no notification is missed.
+            // Register for notifications before checking the condition, so that none is missed.
             ended.as_mut().enable();
             let is_ours = |abandoned: &Multihash| names.contains(abandoned);
             if !self.state.lock().shared.iter().any(|shared| shared.abandoned.iter().any(is_ours)) {
@@ -205,7 +205,7 @@ impl<T, O> WriteBatcher<T, O> {
         }
     }
 
-    /// Takes a permit for a request with only this write, or queues the write under a number.
+    /// Takes a permit to send this write in its own request, or else queues the write and assigns it a sequence number.
     fn enter(&self, item: T, requester: oneshot::Sender<O>, deadline: Instant) -> Result<T, u64> {
         let mut state = self.state.lock();
         let is_light = state.requests == state.alone && state.alone < ALONE_MAX && state.waiting.is_empty();
@@ -220,7 +220,7 @@ impl<T, O> WriteBatcher<T, O> {
         Err(number)
     }
 
-    /// Takes a permit if the waiting writes have just filled another request.
+    /// Takes a permit if the queue has just grown by enough writes to fill another request. Returns whether it did.
     fn is_one_more_full(&self) -> bool {
         let mut state = self.state.lock();
         let waiting = state.waiting.len();
@@ -242,8 +242,8 @@ impl<T, O> WriteBatcher<T, O> {
         needs
     }
 
-    /// The writes of the next request, and the number of the first. `None` releases the permit: no write waits, or
-    /// other requests will take the writes soon.
+    /// Dequeues the writes for the next request, and returns them with the first one's sequence number. Releases the
+    /// permit and returns `None` if the queue is empty, or other requests will take the writes soon.
     fn next_request(&self) -> Option<(u64, Vec<QueuedWrite<T, O>>)> {
         let mut state = self.state.lock();
         let requests_max = if state.waiting.len() < WRITES_MAX { state.requests_max() } else { REQUESTS_MAX };
@@ -267,7 +267,8 @@ impl<T, O> WriteBatcher<T, O> {
 }
 
 impl<T, O> BatcherState<T, O> {
-    /// How many requests may be in progress before writes wait. A request that hangs must not take the only permit.
+    /// The maximum number of requests in flight before writes are queued. It is raised after a write has waited too
+    /// long, so that a hanging request doesn't hold the only permit.
     fn requests_max(&self) -> usize {
         if self.late_at.is_some_and(|late| late.elapsed() < LATE_MEMORY) { 2 } else { 1 }
     }
@@ -289,7 +290,7 @@ impl<C: BatchingClient, T: Send + 'static, O: Send + 'static> Drop for BatchPerm
                 drop(state);
                 runtime.spawn(BatchSender::new(self.client.clone(), self.kind).run());
             }
-            // No write waits, or no runtime is left for the callers.
+            // Release the permit: no write is queued, or there is no runtime left to send them.
             _ => state.requests -= 1,
         }
     }
@@ -304,7 +305,7 @@ impl<C: BatchingClient, T: Send + 'static, O: Send + 'static> Drop for BatchSend
         if self.has_permit {
             let mut state = write_batcher.state.lock();
             state.requests -= 1;
-            // The ended request may have been the additional one.
+            // Allow a new extra request, since the request that just ended may have been the extra one.
             state.is_one_more = false;
         }
     }
@@ -318,14 +319,15 @@ impl<T, O> Drop for BatchedWriteGuard<'_, T, O> {
             return;
         }
         let is_ours = |shared: &&mut SharedBatchRequest| (shared.first..=shared.last).contains(&self.number);
-        // Ended requests are no longer in the list.
+        // If the write's shared request is still in flight, mark the write as abandoned. Finished requests are no
+        // longer in the list.
         if let Some(shared) = state.shared.iter_mut().find(is_ours) {
             shared.abandoned.push(self.name);
         }
     }
 }
 
-/// Waits until all callers are gone.
+/// Waits until every caller has stopped waiting for its outcome.
 async fn all_gone<O>(requesters: &mut [oneshot::Sender<O>]) {
     for requester in requesters {
         requester.closed().await;
@@ -344,7 +346,7 @@ const WRITES_MAX: usize = 64;
 /// How long a write waits before an additional request begins.
 const WAIT_MAX: Duration = Duration::from_millis(50);
 
-/// How long a second request stays allowed after a write has waited for `WAIT_MAX`.
+/// How long the request limit stays raised to two after a write has waited for `WAIT_MAX`.
 const LATE_MEMORY: Duration = Duration::from_secs(1);
 
 #[cfg(test)]

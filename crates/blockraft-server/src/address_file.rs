@@ -3,7 +3,7 @@
 //! `init` writes host names into the file, because `node.toml` holds only IP addresses. `members move` and
 //! `members relocate` add new addresses. The node connects to the other members at these addresses, and reports its own
 //! to the cluster. An entry is deleted once the cluster's configuration has it, and the file is deleted with its last
-//! entry. Programs of commit 868a06d read only `node.toml`.
+//! entry. Builds of commit 868a06d read only `node.toml`.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -72,11 +72,11 @@ pub(crate) fn read_file(path: PathBuf) -> Result<MemberAddresses, DataDirError> 
 
 /// The address of each member of `membership`, as far as the data directory at `path` and the configuration know them.
 pub(crate) fn of_members(path: &Path, file: &NodeFile, membership: &Membership) -> MemberAddresses {
-    // An unreadable file stops the start, and is reported there.
+    // Ignore read errors here: an unreadable address file makes the node's startup fail, which reports it.
     of_members_with(read(path).unwrap_or_default(), file, membership)
 }
 
-/// As [`of_members`], with the contents of the file in `pending`.
+/// As [`of_members`], but takes the contents of `addresses.toml` as `pending` instead of reading the file.
 pub(crate) fn of_members_with(pending: MemberAddresses, file: &NodeFile, membership: &Membership) -> MemberAddresses {
     let formatted = file.members.iter().cloned().chain(file.itself());
     let formatted = formatted.filter(|member| !member.address.ip().is_unspecified());
@@ -110,7 +110,7 @@ pub(crate) struct AddressReporter {
     pub(crate) node: Node,
     pub(crate) ourselves: (NodeId, Incarnation),
     pub(crate) transport: Weak<dyn Transport>,
-    /// The contents of the file, for tasks that must not wait for the disk.
+    /// An in-memory copy of `addresses.toml`, for tasks that must not wait for the disk.
     pub(crate) pending: watch::Sender<MemberAddresses>,
 }
 
@@ -138,7 +138,8 @@ pub(crate) async fn spread(reporter: AddressReporter) {
         if let Some(address) = told.get(&ourselves).filter(|_| known.incarnation(ourselves) == Some(incarnation)) {
             let address = Some(address.to_string());
             let change = MembershipChange::AddLearner { node: ourselves, incarnation, address };
-            // The request is repeated until the configuration has the address.
+            // Only a refusal ends the loop. After any other result, the request is repeated until the cluster's
+            // configuration has the address.
             if let Ok(Err(MembersError::Refused(refusal))) =
                 timeout(node.adaptive_timeout(ROUND, 1), node.change_members(change)).await
             {
@@ -149,14 +150,15 @@ pub(crate) async fn spread(reporter: AddressReporter) {
     }
 }
 
-/// Deletes the entries that the cluster knows by now, and returns the remaining ones.
+/// Deletes the entries of `addresses.toml` that the cluster's configuration has made obsolete, and returns the
+/// remaining ones.
 fn remove_known(
     path: &Path,
     ourselves: NodeId,
     before: &Membership,
     known: &Membership,
 ) -> Result<MemberAddresses, DataDirError> {
-    // The file is read again in every round: `members move` may have written a newer address of this node.
+    // Reread the file on every call: `members move` may have written a newer address for this node.
     let mut told = read(path)?;
     let count = told.len();
     told.retain(|node, address| {
@@ -207,14 +209,15 @@ struct MemberToml {
 
 const FILE: &str = "addresses.toml";
 
-/// The pause between two rounds, and the time limit of a request to the cluster.
+/// The interval at which the address file is processed (one round), and the timeout of a request to the cluster.
 const ROUND: Duration = Duration::from_secs(1);
 
-/// How many rounds an address is tried before the other one: a dial over a long distance takes a while.
+/// How many rounds (`ROUND`) one of a member's two addresses is dialled before switching to the other. A long-distance
+/// dial takes a while.
 const ROUNDS_PER_ATTEMPT: u32 = 4;
 
-/// The number of rounds per address once both addresses have failed. A lookup takes five seconds for each name server
-/// that is down.
+/// How many rounds (`ROUND`) each address is dialled once both have failed. Longer than at first, because a DNS lookup
+/// takes five seconds for each name server that is down.
 const ROUNDS_PER_LATER_ATTEMPT: u32 = 12;
 
 #[cfg(test)]

@@ -52,13 +52,13 @@ pub(crate) struct AssembledNode {
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) blocks: Arc<dyn BlockStore>,
     pub(crate) table: Arc<dyn Table>,
-    /// The first members that have IP addresses.
+    /// The addresses of the initial members in `node.toml`, except for members that have only a host name.
     pub(crate) addresses: BTreeMap<NodeId, SocketAddr>,
-    /// The revoked keys that the data directory listed.
+    /// The revoked keys that were listed in the data directory at startup.
     pub(crate) refused_keys: BTreeSet<KeyFingerprint>,
     pub(crate) scrub_file: ScrubCheckpointFile,
     pub(crate) file_watch: Arc<FileWatch>,
-    /// The default bucket opener. It has no threads if the program supplies its own opener.
+    /// The default bucket opener. It has no threads if the application supplies its own opener.
     pub(crate) default_opener: DefaultBucketOpener,
     pub(crate) catalog_health: Option<Arc<DatabaseHealth>>,
     pub(crate) is_rehearsal: bool,
@@ -89,14 +89,15 @@ pub(crate) async fn assemble(
     let OpenedStores { log, blocks, table, file_watch, record, damage, catalog_health } =
         OpenedStores::open(directory, custom.stores, &config, limits).await?;
     let (scrub_file, mut checkpoint) = ScrubCheckpointFile::open(directory.path());
-    // The node finds missing blocks by itself, but only hashing finds wrong bytes near the damage.
+    // Pass any damage that the block store reported to the scrubber. The node finds missing blocks by itself, but only
+    // hashing finds corrupt bytes near the damage.
     checkpoint.note_report(damage.as_deref());
     if damage.is_some() {
-        // Save the checkpoint now: the store may not report the damage again, and this start may still fail.
+        // Save the scrub checkpoint now: the store may not report the damage again, and this startup may still fail.
         scrub_file.write(checkpoint.clone()).await;
     }
 
-    // For a member with a host name, `node.toml` has only the port.
+    // Skip members that have a host name: for those, `node.toml` has only the port, with an unspecified IP address.
     let reached = file.members.iter().filter(|member| !member.address.ip().is_unspecified());
     let addresses: BTreeMap<NodeId, SocketAddr> = reached.map(|member| (member.node, member.address)).collect();
     let mut peers: MemberAddresses = addresses.iter().map(|(node, address)| (*node, (*address).into())).collect();
@@ -150,12 +151,14 @@ pub(crate) async fn assemble(
         };
         let started = tokio::select! {
             biased;
-            // A clone of another node must not join the cluster, not even through a member that hasn't refused it.
+            // Abort the startup as soon as any member refuses this process as a clone of another node. A clone must not
+            // join the cluster, not even through a member that hasn't refused it.
             by = policy.refused_as(IdentityRefusal::Superseded) => return Err(refused_as_copy(node, by)),
             started = start_node(config, parts, &restore_fence) => started,
         };
         let node = started.inspect_err(|_| {
-            // A node that can't start can't wait for the cluster's permit to rebuild its catalog.
+            // Startup failed, so force a rebuild of a damaged catalog: a node that can't start can't wait for the
+            // cluster's permission to rebuild.
             catalog_health.iter().filter(|health| health.is_damaged()).for_each(|health| demand_rebuild(health));
         })?;
         // Set the policy at once, because the bucket's background tasks have already started.
@@ -215,7 +218,8 @@ fn node_config(directory: &DataDir, settings: &Settings, raft: Option<RaftConfig
     Ok(config)
 }
 
-/// `None` if the node has never run, or if a store can't be read, which the node's start reports.
+/// Reads the latest membership from the node's catalog and log. `None` if the node has never run, or if a store can't
+/// be read; starting the node reports that error.
 fn stored_membership(config: &NodeConfig, log: &dyn LogStore, table: &Arc<dyn Table>) -> Option<Membership> {
     let log = log.load(config.group).ok()??;
     let chain = ChainDigest::genesis(config.identity.cluster, config.group, &config.genesis);
@@ -235,13 +239,14 @@ fn listen_address(settings: &Settings, expected: SocketAddr, is_rehearsal: bool)
         )));
     }
     if !is_where_expected {
-        // This is correct behind NAT. Otherwise no member or client can find this node.
+        // Only warn: listening at another address than the advertised one is correct behind NAT. Without NAT, no member
+        // or client can find this node.
         warn!(%listen, %expected, "listening_elsewhere_than_members_and_clients_were_told");
     }
     Ok(listen)
 }
 
-/// The error with which a process exits when member `by` knows another process as `node`.
+/// The error with which this process exits when member `by` refuses it because another process already runs as `node`.
 pub(crate) fn refused_as_copy(node: NodeId, by: NodeId) -> ServerError {
     ErrorKind::Superseded.because(anyhow!(
         "node {by} refuses this process: another process already runs as node {node}, so this data directory is a copy. \
@@ -249,7 +254,7 @@ pub(crate) fn refused_as_copy(node: NodeId, by: NodeId) -> ServerError {
     ))
 }
 
-/// Starts the node, with the form of the consensus loop that suits the runtime.
+/// Starts the node. The consensus loop runs as a task on a single-threaded runtime, and on its own thread otherwise.
 async fn start_node(
     config: NodeConfig,
     parts: Parts,

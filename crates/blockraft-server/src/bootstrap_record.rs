@@ -1,6 +1,6 @@
-//! The file `cluster.toml` with the cluster's first members.
+//! The file `cluster.toml`, which records the cluster's id and initial members.
 //!
-//! The file is stored beside the CA key, for later invitations.
+//! It is stored next to the CA key, and is needed to invite further members later.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -21,7 +21,7 @@ pub struct BootstrapRecord {
     /// The cluster id, in hexadecimal digits.
     #[serde(with = "hex")]
     pub cluster: ClusterId,
-    /// The first members.
+    /// The cluster's initial members.
     ///
     /// If some have host names, `addresses.toml` in the same directory holds all addresses.
     #[serde(rename = "member")]
@@ -32,10 +32,10 @@ pub struct BootstrapRecord {
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum BootstrapRecordError {
-    /// The file system failed.
+    /// Reading the file failed.
     #[error("reading {}", path.display())]
     Io {
-        /// The file.
+        /// The path of `cluster.toml`.
         path: PathBuf,
         /// The file system error.
         source: io::Error,
@@ -43,7 +43,7 @@ pub enum BootstrapRecordError {
     /// The file can't be parsed.
     #[error("{} can't be read", path.display())]
     Malformed {
-        /// The file.
+        /// The path of `cluster.toml`.
         path: PathBuf,
         /// The parser's error.
         source: Box<toml::de::Error>,

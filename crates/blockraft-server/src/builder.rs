@@ -1,4 +1,4 @@
-//! The options of a server, and its start.
+//! The builder that configures and starts a server.
 
 use core::fmt;
 use std::io;
@@ -64,7 +64,8 @@ pub struct ServerBuilder {
 }
 
 impl Server {
-    /// The builder of a server on `dir`: a data directory, or the directory in which an earlier start has created one.
+    /// Returns a builder for a server on `dir`: either a data directory, or the directory in which an earlier start has
+    /// created one.
     pub fn builder(dir: impl Into<PathBuf>) -> ServerBuilder {
         ServerBuilder {
             dir: dir.into(),
@@ -103,10 +104,11 @@ impl ServerBuilder {
         self
     }
 
-    /// Lets a node with the file `catalog.damaged` run until the other members can spare it, as `blockraft serve` does.
+    /// Delays the rebuild of a damaged catalog (marked by the file `catalog.damaged`) until the cluster can do without
+    /// this node, as `blockraft serve` does.
     ///
-    /// The server then ends with [`ErrorKind::CatalogDamaged`]: start it again. By default the start rebuilds at once,
-    /// and the cluster loses its leader if a majority does so.
+    /// The server then stops with [`ErrorKind::CatalogDamaged`]: start it again to rebuild. By default a start rebuilds
+    /// at once, and the cluster loses its leader if a majority does so together.
     pub const fn rebuild_in_turn(mut self) -> Self {
         self.custom.stores.rebuild = CatalogRebuildTiming::InTurn;
         self
@@ -135,14 +137,15 @@ impl ServerBuilder {
     /// Replaces the defaults of Raft's timeouts and limits. An invalid `config` fails the start.
     ///
     /// The settings `heartbeat_ms`, `election_min_ms`, `election_max_ms`, `log_entries_max` and `log_entries_kept` take
-    /// precedence, whether they come from [`set`](Self::set), the environment or the file. Their times then follow the
-    /// rules of [`RaftConfig`], and aren't rounded. A shutdown waits at most five seconds for the next leader.
+    /// precedence, whether they come from [`set`](Self::set), the environment or the file. Their durations must then
+    /// follow the rules of [`RaftConfig`], and aren't rounded. A shutdown waits at most five seconds for the next
+    /// leader.
     pub const fn raft_config(mut self, config: RaftConfig) -> Self {
         self.overrides.raft = Some(config);
         self
     }
 
-    /// Replaces the log. All starts of a data directory must replace the same stores.
+    /// Uses a custom Raft log store. Every start of a data directory must use the same set of custom stores.
     pub fn log<T: LogStore, F>(mut self, open: impl FnOnce(StoreContext) -> F + Send + 'static) -> Self
     where
         F: Future<Output = Result<T, PartError>> + Send + 'static,
@@ -151,7 +154,7 @@ impl ServerBuilder {
         self
     }
 
-    /// Replaces the block store. All starts of a data directory must replace the same stores.
+    /// Uses a custom block store. Every start of a data directory must use the same set of custom stores.
     pub fn block_store<T: BlockStore, F>(mut self, open: impl FnOnce(StoreContext) -> F + Send + 'static) -> Self
     where
         F: Future<Output = Result<T, PartError>> + Send + 'static,
@@ -161,7 +164,8 @@ impl ServerBuilder {
         self
     }
 
-    /// Replaces the catalog's table. All starts of a data directory must replace the same stores.
+    /// Uses a custom key-value table for the catalog. Every start of a data directory must use the same set of custom
+    /// stores.
     pub fn table<T: Table + 'static, F>(mut self, open: impl FnOnce(StoreContext) -> F + Send + 'static) -> Self
     where
         F: Future<Output = Result<T, PartError>> + Send + 'static,
@@ -172,8 +176,8 @@ impl ServerBuilder {
 
     /// Replaces the transport between members. All members must be servers with the same kind of transport.
     ///
-    /// The transport has to prove the identity of peers. The server exchanges versions, and refuses removed members.
-    /// Native clients still use QUIC, on the member's address or on that of the setting `listen`.
+    /// The transport must authenticate peers. The server itself negotiates protocol versions, and refuses removed
+    /// members. Native clients still use QUIC, on the member's address or on that of the setting `listen`.
     pub fn transport<T: Transport, F>(mut self, open: impl FnOnce(TransportContext) -> F + Send + 'static) -> Self
     where
         F: Future<Output = Result<Arc<T>, PartError>> + Send + 'static,
@@ -191,7 +195,8 @@ impl ServerBuilder {
         self
     }
 
-    /// Lets the `swarm_…` settings join the IPFS network. The crate `blockraft-swarm` has the opener `Libp2p`.
+    /// Sets the opener with which the node joins the IPFS network if a `swarm_…` setting is given. The crate
+    /// `blockraft-swarm` has the opener `Libp2p`.
     ///
     /// Without such a setting, the opener isn't used. The swarm runs on threads of its own, and ends with the server.
     pub fn swarm_opener(mut self, opener: Arc<dyn SwarmOpener>) -> Self {
@@ -201,12 +206,12 @@ impl ServerBuilder {
 
     /// Starts the server on the current tokio runtime, and resolves once the server listens.
     ///
-    /// Requests wait for a leader by themselves. The start raises the process's soft limit of open files to the hard
-    /// limit. Dropping the future stops the server in the background.
+    /// There may be no leader yet; requests wait for one. The start raises the process's soft limit of open files to
+    /// the hard limit. Dropping the future stops the server in the background.
     ///
     /// # Errors
     ///
-    /// See [`ErrorKind`]. No part stays open.
+    /// See [`ErrorKind`]. After an error, nothing is left open.
     pub async fn start(self) -> Result<Server, ServerError> {
         known_answers::check().or_kind(ErrorKind::Failed)?;
         let (found, loaded) = self.load()?;
@@ -229,7 +234,7 @@ impl ServerBuilder {
 
     /// The settings that [`start`](Self::start) would use, with their sources.
     ///
-    /// The call blocks on files and host names. It changes nothing, and works beside a running server.
+    /// The call blocks on file I/O and DNS lookups. It changes nothing, and works while a server is running.
     ///
     /// # Errors
     /// A setting can't be read, or a data directory is needed and missing.
@@ -249,7 +254,8 @@ impl ServerBuilder {
         if let Some((path, plan)) = found.as_ref().zip(self.plan.as_ref()) {
             MemberVolume::check(path, plan)?;
         }
-        // A node starts without these files, and reads them when it needs them.
+        // Problems with the bucket credentials file or the CA directory are only warnings: a node starts without them,
+        // and reads them when it needs them.
         let dir = found.as_ref().unwrap_or(&self.dir);
         let warnings = &mut loaded.report.warnings;
         let (key_file, second) = KeyFile::find(dir, |name| std::env::var(name).ok());
@@ -285,7 +291,8 @@ impl ServerBuilder {
                 loaded.report.warnings.push(format!("{} is not read; {advice}", ignored.display()));
             }
         }
-        // Kubo uses this file without a setting, so its users expect a private network.
+        // Warn about an unused `swarm.key`. Kubo picks that file up automatically, so its users would expect a private
+        // network.
         let directories = [file.as_deref().and_then(Path::parent), found.as_deref(), Some(self.dir.as_path())];
         if loaded.services.swarm.as_ref().is_some_and(SwarmSettings::is_public)
             && let Some(key) = directories.iter().flatten().map(|dir| dir.join("swarm.key")).find(|key| !is_absent(key))
@@ -329,7 +336,7 @@ impl ServerBuilder {
         check().map_err(|error| ErrorKind::Configuration.because(report.blame(error)))
     }
 
-    /// Completes the report with the default addresses.
+    /// Adds the default listening addresses to the settings report.
     fn report(&self, data_dir: Option<&Path>, loaded: LoadedSettings) -> Result<Report, ServerError> {
         let LoadedSettings { settings, services, mut report } = loaded;
         let Some(address) = self.listen_address(data_dir, &settings)? else { return Ok(report) };
@@ -366,7 +373,7 @@ impl ServerBuilder {
         swarm: Option<ValidatedSwarmSettings>,
     ) -> Result<Server, ServerError> {
         let started = Instant::now();
-        // Read the list again, because the bootstrap may have taken a long time.
+        // Read the denylist again, because the bootstrap may have taken a long time since it was checked.
         let list = services.http_denylist.clone();
         let read = move || list.as_deref().map(DenylistFile::open).transpose().or_kind(ErrorKind::Configuration);
         let (denylist_file, list) = blocking(read).await?.unzip();
@@ -439,11 +446,11 @@ impl ServerBuilder {
         };
         let listening: Result<_, ServerError> = listening.await;
         let (http_api, http_gateway) = listening.as_ref().copied().unwrap_or_default();
-        // After an error, the client that opens the directory reports the cause.
+        // If the check fails, assume that the directory exists: the client that opens it then reports the error.
         let client_dir =
             path.parent().map(|parent| parent.join(ADMIN_DIR)).filter(|dir| is_directory(dir).unwrap_or(true));
         let (stops, has_stopped) = watch::channel(false);
-        // Without HTTP, as after a failed start, there is no load balancer to wait for.
+        // Skip the shutdown delay if HTTP isn't served, as after a failed start: there is no load balancer to wait for.
         let delay = http_api.or(http_gateway).map(|_| services.shutdown_delay).unwrap_or_default();
         let supervisor = tokio::spawn(supervisor.run(stops, delay, services.drain_timeout));
         let server = Server { node, cluster, id, address, http_api, http_gateway, client_dir, has_stopped, supervisor };
@@ -455,7 +462,7 @@ impl ServerBuilder {
     }
 }
 
-/// Whether a single node at `address` keeps its default HTTP addresses with these settings.
+/// Whether a single node listening on `address` serves HTTP on Kubo's default addresses with these settings.
 fn leaves_kubo_addresses(services: &ServiceSettings, address: SocketAddr) -> bool {
     !services.names_http && address == SINGLE_NODE_ADDRESS
 }
@@ -469,10 +476,11 @@ fn disabled_kubo_addresses(services: &ServiceSettings, address: SocketAddr) -> i
     })
 }
 
-/// Locks a data directory that may be served, and brings the volume around it up to date with the plan.
+/// Locks the data directory, refuses it if it is marked as rolled back, and updates the volume that contains it from
+/// `plan`.
 fn open(path: &Path, plan: Option<&ClusterPlan>) -> Result<(DataDir, Option<MemberVolume>), ServerError> {
     let mut directory = DataDir::open(path).or_kind(ErrorKind::Storage)?;
-    // Only a warning: in a container, root may be the only user that ever runs the node.
+    // Only warn if another user owns the directory: in a container, root may be the only user that ever runs the node.
     if let Err(error) = check_owner(path) {
         warn!(%error, "data_directory_of_another_user");
     }

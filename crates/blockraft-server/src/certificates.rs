@@ -22,7 +22,7 @@ use crate::client_records::record::{COPY, CopiedClientRecord, IssuedKeyRecord, d
 use crate::data_dir::{DataDirError, NODE_CERTIFICATE, NODE_KEY, NodeFile};
 use crate::{address_file, durable_file, file_access};
 
-/// The directory that `init` made, with the key of the certificate authority (CA).
+/// The directory created by `blockraft init`, which contains the key of the cluster's certificate authority (CA).
 #[derive(Debug)]
 pub struct CaDirectory {
     path: PathBuf,
@@ -31,23 +31,23 @@ pub struct CaDirectory {
     pub bootstrap_record: BootstrapRecord,
 }
 
-/// A client with a certificate.
+/// A client to which a certificate has been issued.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IssuedClient {
     /// The client's name.
     pub name: ClientName,
     /// The validity period of the client's newest certificate.
     pub validity: CertificateValidity,
-    /// The authority that signed the newest certificate.
+    /// Which CA signed the client's newest certificate.
     pub signer: SigningAuthority,
 }
 
-/// The authority that signed a certificate.
+/// Which CA signed a certificate: the current one, or the one that it replaced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SigningAuthority {
-    /// The current authority.
+    /// The current CA.
     Authority,
-    /// The previous authority: the certificate is valid until the predecessor is dropped.
+    /// The previous CA. The certificate stays valid until that CA is dropped.
     Predecessor,
 }
 
@@ -60,7 +60,7 @@ pub enum CertificateError {
     /// The directory was not made by `init`.
     #[error("finding the certificate authority")]
     BootstrapRecord(#[from] BootstrapRecordError),
-    /// The authority's certificate or key can't be read.
+    /// The CA certificate or key can't be read.
     #[error("reading the certificate authority")]
     Authority(#[from] ReadSecretError),
     /// No certificate could be made.
@@ -72,50 +72,50 @@ pub enum CertificateError {
     /// The client's credentials directory can't be read.
     #[error("reading the client's identity")]
     Client(#[from] LoadCredentialsError),
-    /// A certificate is damaged or names no subject.
+    /// A certificate is damaged or has no subject.
     #[error("reading a certificate")]
     Credentials(#[from] CredentialsError),
     /// The client's credentials directory can't be written.
     #[error("writing the client credentials")]
     Save(#[from] SaveCredentialsError),
-    /// The authority belongs to another cluster.
+    /// The CA belongs to a different cluster than the node or client.
     #[error("{} belongs to cluster {found}, and the CA to cluster {authority}", path.display())]
     OtherCluster {
-        /// The directory.
+        /// The node's data directory, or the client's credentials directory.
         path: PathBuf,
-        /// The cluster of the directory.
+        /// The cluster that the directory belongs to.
         found: ClusterId,
-        /// The cluster of the authority.
+        /// The cluster that the CA belongs to.
         authority: ClusterId,
     },
     /// The certificate in the directory is not a client certificate.
     #[error("{} is not a client credentials directory", path.display())]
     NotAClient {
-        /// The directory.
+        /// The directory that was given as client credentials.
         path: PathBuf,
     },
     /// The client name is taken.
     #[error("there is a client called {name} already")]
     NameTaken {
-        /// The name.
+        /// The requested client name.
         name: ClientName,
     },
-    /// Key and certificate belong to different authorities, as after only one of the two was restored from a backup.
+    /// The CA key doesn't match the CA certificate, as after only one of the two was restored from a backup.
     #[error("ca.key in {} belongs to none of the certificates in ca.pem: take both from the same backup", path.display())]
     OtherKey {
-        /// The directory.
+        /// The CA directory.
         path: PathBuf,
     },
-    /// No old authority is left to drop.
+    /// There is no previous CA to drop.
     #[error("no previous certificate authority is still trusted")]
     NoPredecessor,
-    /// Clients would be locked out.
+    /// Dropping the previous CA would lock out clients that still use its certificates.
     #[error("these clients have a certificate from the old CA: {}", names(clients))]
     StillInUse {
-        /// The clients.
+        /// The clients whose certificate is from the previous CA.
         clients: Vec<ClientName>,
     },
-    /// The file system failed.
+    /// A file system operation failed.
     #[error("{attempt} {}", path.display())]
     Io {
         /// The attempted operation.
@@ -128,7 +128,7 @@ pub enum CertificateError {
 }
 
 impl CaDirectory {
-    /// Reads the directory that `init` made.
+    /// Opens the CA directory that `init` created.
     ///
     /// # Errors
     /// `init` didn't make the directory, or the CA key can't be read.
@@ -145,7 +145,7 @@ impl CaDirectory {
         Ok(Self { path: path.to_owned(), authority, bootstrap_record })
     }
 
-    /// The authority.
+    /// The cluster's certificate authority.
     #[must_use]
     pub const fn authority(&self) -> &Authority {
         &self.authority
@@ -159,10 +159,10 @@ impl CaDirectory {
         self.authority
     }
 
-    /// Replaces the authority by a successor, which signs all certificates from now on.
+    /// Rotates the CA: a new CA signs all certificates from now on.
     ///
-    /// Holders of a new certificate trust both authorities. Holders of an old certificate accept those of the
-    /// successor, because the old authority vouches for the successor.
+    /// Holders of a new certificate trust both CAs. Holders of an old certificate accept the new CA's certificates,
+    /// because the old CA vouches for the new one.
     ///
     /// # Errors
     /// See [`CertificateError`].
@@ -173,7 +173,7 @@ impl CaDirectory {
         self.authority_validity()
     }
 
-    /// The validity period of the authority's certificate.
+    /// The validity period of the CA certificate.
     ///
     /// # Errors
     /// The certificate can't be read.
@@ -183,12 +183,12 @@ impl CaDirectory {
         Ok(trusted.authority_validity()?)
     }
 
-    /// Drops the old authority, so that holders of certificates issued from now on trust only the successor.
+    /// Drops the previous CA, so that holders of certificates issued from now on trust only the current one.
     ///
-    /// The caller must have made sure that all members present certificates from the successor.
+    /// The caller must have made sure that all members present certificates from the current CA.
     ///
     /// # Errors
-    /// See [`CertificateError`]; nothing is changed while a known client has a certificate of the old authority.
+    /// See [`CertificateError`]; nothing is changed while a known client has a certificate from the previous CA.
     pub fn drop_predecessor(&mut self) -> Result<(), CertificateError> {
         let _lock = self.lock()?;
         self.check_unused()?;
@@ -196,7 +196,7 @@ impl CaDirectory {
         self.write_authority()
     }
 
-    /// Checks that no known client needs the old authority any more.
+    /// Checks that no known client needs the previous CA any more.
     ///
     /// # Errors
     /// [`CertificateError::NoPredecessor`], [`CertificateError::StillInUse`], or the copies of the client certificates
@@ -211,8 +211,7 @@ impl CaDirectory {
         if clients.is_empty() { Ok(()) } else { Err(CertificateError::StillInUse { clients }) }
     }
 
-    /// Locks the directory until the returned file is closed, and reads the authority again: another process may have
-    /// replaced it.
+    /// Locks the directory until the returned file is closed, and reloads the CA: another process may have replaced it.
     fn lock(&mut self) -> Result<File, CertificateError> {
         let path = self.path.join(BOOTSTRAP_RECORD_FILE);
         let lock = File::options().append(true).open(&path).and_then(|file| file.lock().map(|()| file));
@@ -221,8 +220,8 @@ impl CaDirectory {
         Ok(lock)
     }
 
-    /// Writes the certificates before the key: if the key's replacement fails, the only harm is a certificate without a
-    /// key.
+    /// Writes the CA certificates and then the CA key. In this order, a failure in between leaves only an extra
+    /// certificate without a key, which is harmless.
     fn write_authority(&self) -> Result<(), CertificateError> {
         let certificate = self.authority.certificate_pem();
         let key = self.authority.key_pem();
@@ -262,8 +261,8 @@ impl CaDirectory {
 
     /// Creates the credentials directory of a new client at `path`.
     ///
-    /// The members come from the directory of the client `admin`, if that is beside the CA key, and else from the
-    /// bootstrap record.
+    /// Its member addresses are copied from the `admin` client's credentials if those are in the CA directory, and
+    /// otherwise from `cluster.toml`.
     ///
     /// # Errors
     /// See [`CertificateError`].
@@ -294,7 +293,7 @@ impl CaDirectory {
 
     /// All clients with a certificate, sorted by name.
     ///
-    /// A member's volume also knows the clients that other members had issued when the member last ran.
+    /// On a member's volume, this includes the clients issued on other members, as of the last time this member ran.
     ///
     /// # Errors
     /// The copies of the client certificates can't be read.
@@ -302,7 +301,8 @@ impl CaDirectory {
         self.clients_by(self.copied_records()?.into_iter().map(|copied| copied.record), &BTreeSet::new())
     }
 
-    /// The clients that have revoked keys and no usable one. Only a member's volume knows of revocations.
+    /// The clients that have revoked keys and no usable one. Revocations are recorded only on a member's volume, so the
+    /// result is empty elsewhere.
     ///
     /// # Errors
     /// The copies of the client certificates can't be read.
@@ -335,7 +335,7 @@ impl CaDirectory {
         for path in self.certificate_files()? {
             let Some(certificate_pem) = read_optional(&path)? else { continue };
             let shown = Credentials { certificate_pem, key_pem: String::new(), authority_pem: String::new() };
-            // Reports a damaged file, which `records_in` would skip.
+            // Parse the subject to report a damaged file, which `records_in` would silently skip.
             shown.subject()?;
             records.extend(self.records_in(&shown.certificate_pem).map(|(_, record)| record).take(1));
         }
@@ -353,7 +353,8 @@ impl CaDirectory {
         Ok(newest.into_values().collect())
     }
 
-    /// The keys that this directory has issued in its cluster, and the key of its `admin` credentials.
+    /// Returns a record for each client key issued from this directory for its cluster, and the fingerprint of its
+    /// current `admin` key.
     pub(crate) fn key_records(&self) -> Result<(Vec<IssuedKeyRecord>, Option<KeyFingerprint>), CertificateError> {
         let mut records = Vec::new();
         let mut admin = None;
@@ -361,14 +362,14 @@ impl CaDirectory {
             let text = read_if_present(&path)?;
             let ours = self.records_in(&text).filter(|(cluster, _)| *cluster == self.bootstrap_record.cluster);
             let ours: Vec<_> = ours.map(|(_, record)| record).collect();
-            // The last file is that of `admin`.
+            // The `admin` certificate is the last file, so the last assignment is the one that counts.
             admin = ours.first().map(|record| record.key);
             records.extend(ours);
         }
         Ok((records, admin))
     }
 
-    /// The files in `issued/`, and then the certificate of `admin`.
+    /// The paths of the certificates in `issued/`, followed by that of the `admin` client's certificate.
     fn certificate_files(&self) -> Result<impl Iterator<Item = PathBuf>, CertificateError> {
         let noted = self.path.join(ISSUED);
         let failed = |source| CertificateError::Io { attempt: "reading", path: noted.clone(), source };
@@ -391,7 +392,7 @@ impl CaDirectory {
         })
     }
 
-    /// The records of all members, as the member of this volume last copied them.
+    /// Reads this volume's local copy of the cluster-wide client key records, as its member last wrote it.
     pub(crate) fn copied_records(&self) -> Result<Vec<CopiedClientRecord>, CertificateError> {
         Ok(decode_copy(&read_if_present(&self.path.join(ISSUED).join(COPY))?))
     }
@@ -427,10 +428,11 @@ impl CaDirectory {
         Ok(keys)
     }
 
-    /// Keeps a copy of a client's certificate beside the CA key, from where a member replicates its record.
+    /// Stores a copy of a client's certificate in `issued/`, from where a member replicates its key record to the
+    /// cluster.
     ///
-    /// The newest certificate comes first. Older ones, among them `replaced`, stay until they expire: somebody may have
-    /// their keys.
+    /// The newest certificate comes first in the file. Older ones, including `replaced`, are kept until they expire,
+    /// because somebody may still have their keys.
     fn note(&self, name: &ClientName, credentials: &Credentials, replaced: &str) -> Result<(), CertificateError> {
         let path = self.noted(name);
         let mut text = credentials.certificate_pem.trim_end().to_owned() + "\n";
@@ -445,8 +447,8 @@ impl CaDirectory {
     }
 }
 
-/// Whether trusting `authority_pem` would make the holder of `shown` revert to an authority that other members may have
-/// dropped.
+/// Whether switching the credentials `shown` to the CA certificates `authority_pem` would revert to an older CA, which
+/// other members may have dropped.
 pub(crate) fn leads_back(shown: &Credentials, authority_pem: &str) -> Result<bool, CredentialsError> {
     let offered = Credentials { authority_pem: authority_pem.to_owned(), ..shown.clone() };
     let there = offered.authority_validity()?.until;
@@ -471,7 +473,7 @@ fn read_optional(path: &Path) -> Result<Option<String>, CertificateError> {
     }
 }
 
-/// Replaces a key, its certificate and the trusted authorities.
+/// Replaces a key, its certificate and the trusted CA certificates.
 ///
 /// The key file holds the new certificate too, so that key and certificate match after a power cut.
 pub(crate) fn replace_credentials(
@@ -504,18 +506,18 @@ fn names(clients: &[ClientName]) -> String {
 /// The number of days before a certificate's expiry at which nodes and `blockraft status` begin to warn.
 pub const WARNING_DAYS: i64 = 90;
 
-/// The subdirectory of the authority's directory with copies of the client certificates.
+/// The subdirectory of the CA directory that has copies of the issued client certificates.
 pub(crate) const ISSUED: &str = "issued";
 
 /// The credentials directory of the client that `init` creates.
 pub(crate) const ADMIN_DIR: &str = "client";
 
-/// The certificates of the trusted authorities; in the authority's directory and in the directory of each member and
+/// The file with the trusted CA certificates. It exists in the CA directory, and in the directory of each member and
 /// client.
 pub(crate) const AUTHORITY_CERTIFICATE: &str = "ca.pem";
 pub(crate) const AUTHORITY_KEY: &str = "ca.key";
 
-/// The file of the authority's directory that is never replaced, and therefore serves as the lock.
+/// The bootstrap record in the CA directory. This file is never replaced, so it also serves as the directory's lock.
 pub(crate) const BOOTSTRAP_RECORD_FILE: &str = "cluster.toml";
 
 const CLIENT_CERTIFICATE: &str = "client.pem";

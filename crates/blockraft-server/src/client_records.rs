@@ -34,7 +34,8 @@ use crate::own_references::list_through;
 /// The cluster has no quorum, or can't be reached.
 pub async fn keys_to_revoke(client: &Client, name: &ClientName) -> Result<Vec<KeyFingerprint>, DagError> {
     let listing = list_through(client, &format!("{KEYS}{name}/"), Consistency::Linearizable).await?;
-    // Read second: a member marks its key as in use before it records the key.
+    // Read the in-use marks after the key records. A member writes its mark first, so a key in use is never seen
+    // without its mark.
     let in_use = list_through(client, IN_USE, Consistency::Linearizable).await?;
     let in_use: BTreeSet<_> =
         in_use.values().filter_map(|it| it.record().ok().map(KeyFingerprint::from_bytes)).collect();
@@ -59,7 +60,8 @@ pub async fn members_without_records(client: &Client) -> Result<Vec<NodeId>, Dag
     Ok(members.map(|member| member.node).filter(|node| !in_use.contains_key(&node.to_string())).collect())
 }
 
-/// Blocks for a few seconds at most, until the cluster has recorded the newest key of a client of `dir`.
+/// Blocks for up to a few seconds, until the cluster has recorded the newest key that `dir` has issued to the client
+/// `name`.
 ///
 /// Returns false if that is still pending. There is nothing to wait for unless `dir` is a member's volume.
 #[must_use]

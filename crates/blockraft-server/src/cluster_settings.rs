@@ -1,4 +1,5 @@
-//! The settings that a cluster holds for all members. Changes need the client `admin`, and no restart.
+//! Cluster-wide settings, which are stored in the catalog and apply to all members. Changes need the `admin` client,
+//! and take effect without a restart.
 //!
 //! A value is written like the setting's environment variable, and overrides each member's own value. The denylist is
 //! given as its text, and applies in addition to a member's own list. So does each named list, whose key is
@@ -25,5 +26,5 @@ pub use operations::{
 };
 pub use values::ClusterSettingError;
 
-/// The longest denylist in bytes. Other values have at most 4 MiB.
+/// The maximum size of a denylist in bytes. Other settings are limited to 4 MiB.
 pub const VALUE_BYTES_MAX: usize = blockraft_catalog::settings_records::VALUE_BYTES_MAX;

@@ -90,9 +90,9 @@ pub struct DataDir {
     path: PathBuf,
     /// The node's identity.
     pub identity: NodeFile,
-    /// The node's certificate and key, and the trusted authorities.
+    /// The node's certificate and key, and the trusted CA certificates.
     pub credentials: Credentials,
-    /// The key of stateless resets, with which peers notice a restart at once.
+    /// The key for QUIC stateless resets, which let peers notice a restart at once.
     pub reset_key: ResetKey,
     lock: File,
 }
@@ -110,7 +110,7 @@ impl Drop for DataDir {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NodeFile {
-    /// The version of the directory format.
+    /// The format version of the data directory.
     pub format: u32,
     /// The cluster id, in hexadecimal digits.
     #[serde(with = "hex")]
@@ -125,12 +125,12 @@ pub struct NodeFile {
     /// 0.0.0.0 stands for all addresses of the machine: other members reach the node by a host name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub joined: Option<SocketAddr>,
-    /// The cluster's first members, including the node itself unless the node joined later.
+    /// The cluster's initial members, including the node itself unless it joined later.
     #[serde(rename = "member")]
     pub members: Vec<MemberEntry>,
 }
 
-/// One of the cluster's first members.
+/// One of the cluster's initial members.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MemberEntry {
@@ -157,25 +157,25 @@ pub enum DataDirError {
          that lost its own must not come back under its old id", path.display()
     )]
     Missing {
-        /// The directory.
+        /// The path that has no `node.toml`.
         path: PathBuf,
     },
     /// The path exists already.
     #[error("{} exists already; nothing was changed", path.display())]
     Exists {
-        /// The directory.
+        /// The path that already exists.
         path: PathBuf,
     },
     /// Another process serves the directory.
     #[error("{} is in use by another process", path.display())]
     Locked {
-        /// The directory.
+        /// The locked data directory.
         path: PathBuf,
     },
     /// A newer release formatted the directory.
     #[error("{} has format {found}, this release reads format {FORMAT}: use a newer release", path.display())]
     Newer {
-        /// The file.
+        /// The path of `node.toml`.
         path: PathBuf,
         /// The format version of the file.
         found: u32,
@@ -183,7 +183,7 @@ pub enum DataDirError {
     /// `node.toml` can't be parsed.
     #[error("{} can't be read", path.display())]
     Malformed {
-        /// The file.
+        /// The path of `node.toml`.
         path: PathBuf,
         /// The parser's error.
         #[source]
@@ -192,24 +192,24 @@ pub enum DataDirError {
     /// `node.toml` contradicts itself.
     #[error("{}: {what}", path.display())]
     Contradiction {
-        /// The file.
+        /// The path of the invalid file.
         path: PathBuf,
-        /// The contradiction.
+        /// What is wrong with the file's contents.
         what: &'static str,
     },
     /// A key file can't be read, or other users may read a key file.
     #[error("can't load a key in the data directory")]
     Secret(#[from] ReadSecretError),
-    /// A part of the directory couldn't be formatted.
+    /// The log, the catalog, the block store or `node.toml` couldn't be created.
     #[error("formatting {}", path.display())]
     Format {
-        /// The part.
+        /// The store or file that couldn't be created.
         path: PathBuf,
-        /// The cause.
+        /// The underlying error.
         #[source]
         source: Box<dyn std::error::Error + Send + Sync>,
     },
-    /// The file system failed.
+    /// A file system operation failed.
     #[error("{attempt} {}", path.display())]
     Io {
         /// The attempted operation.
@@ -265,7 +265,8 @@ impl DataDir {
             .map_err(|source| DataDirError::Format { path: blocks, source: Box::new(source) })?;
         let text = toml::to_string(identity)
             .map_err(|source| DataDirError::Format { path: path.join("node.toml"), source: Box::new(source) })?;
-        // Under its final name, a file whose sync failed would read back until the next reboot, and the node would start.
+        // Write under a temporary name first. Otherwise, if the sync failed, `node.toml` would still be readable until
+        // the next reboot, and the node would start from it.
         secret("node.toml.new", text.as_bytes())?;
         let finished = path.join("node.toml");
         durable_file::rename(&path.join("node.toml.new"), &finished).map_err(|source| DataDirError::Io {
@@ -287,13 +288,14 @@ impl DataDir {
             path: lock_path.clone(),
             source: with_owner(&lock_path, source),
         };
-        // Network file systems lock only files that are open for writing.
+        // Open the lock file for writing too, because network file systems can't lock it otherwise.
         let lock = File::options().read(true).write(true).open(&lock_path).map_err(failed)?;
         lock.try_lock().map_err(|error| match error {
             TryLockError::WouldBlock => DataDirError::Locked { path: path.to_owned() },
             TryLockError::Error(source) => failed(source),
         })?;
-        // A killed process may have left a rename or a removal that a power cut would still undo.
+        // Sync the directory first: a killed process may have left a rename or a removal that a power cut would still
+        // undo.
         File::open(path).and_then(|directory| directory.sync_all()).map_err(|source| DataDirError::Io {
             attempt: "syncing",
             path: path.to_owned(),
@@ -306,7 +308,8 @@ impl DataDir {
         Ok(Self { path: path.to_owned(), identity, credentials, reset_key, lock })
     }
 
-    /// As [`open`](Self::open), for a command that opens the stores of a stopped node, which creates files.
+    /// As [`open`](Self::open), but refuses to run as root on another user's directory. For commands that open the
+    /// stores of a stopped node, since that creates files.
     pub(crate) fn open_as_owner(path: &Path) -> Result<Self, DataDirError> {
         let directory = Self::open(path)?;
         check_owner(path).map_err(|source| DataDirError::Io { attempt: "opening", path: path.to_owned(), source })?;
@@ -342,7 +345,8 @@ impl DataDir {
         self.path.join("blocks")
     }
 
-    /// The file with the high-water marks that the node has seen of other members.
+    /// The file in which the node records how far it has seen each other member progress, to detect a rolled-back data
+    /// directory.
     #[must_use]
     pub fn witness(&self) -> PathBuf {
         self.path.join("witness")
@@ -388,13 +392,14 @@ impl NodeFile {
         })
     }
 
-    /// The cluster's first membership.
+    /// The cluster's initial Raft membership.
     #[must_use]
     pub fn genesis(&self) -> Membership {
         Membership::of_voters(self.members.iter().map(|member| (member.node, member.incarnation)))
     }
 
-    /// This node's entry: from `joined`, or from the cluster's first members.
+    /// This node's own id, incarnation and address: from `joined` if it joined later, or else from the list of initial
+    /// members.
     #[must_use]
     pub fn itself(&self) -> Option<MemberEntry> {
         match self.joined {
@@ -419,9 +424,10 @@ pub(crate) fn make_new(path: &Path) -> Result<(), DataDirError> {
         Err(source) if source.kind() != io::ErrorKind::AlreadyExists => return Err(failed(source)),
         Err(_) if holds_only(path, &NO_CONTENTS).map_err(failed)? => {
             let mode = fs::metadata(path).map_err(failed)?.permissions().mode();
-            // A mount point may belong to another user. The keys inside have permissions of their own.
+            // Ignore a failure to restrict the permissions: a mount point may belong to another user, and the key files
+            // have their own permissions.
             let _if_ours = fs::set_permissions(path, fs::Permissions::from_mode(mode & !0o077));
-            // The parent of a mount point may be read-only, or unreadable.
+            // Sync only the directory itself, because the parent of a mount point may be read-only or unreadable.
             return File::open(path).and_then(|dir| dir.sync_all()).map_err(failed);
         }
         Err(_) => return Err(DataDirError::Exists { path: path.to_owned() }),
@@ -437,7 +443,7 @@ pub fn is_empty_directory(path: &Path) -> bool {
     holds_only(path, &NO_CONTENTS).unwrap_or(false)
 }
 
-/// Whether `path` is a directory without other entries than `names`.
+/// Whether `path` is a directory whose entries are all in `names`.
 pub(crate) fn holds_only(path: &Path, names: &[&str]) -> io::Result<bool> {
     let entries = match fs::read_dir(path) {
         Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {
@@ -545,22 +551,23 @@ pub const FORMAT: u32 = 1;
 /// and keys for the first start.
 pub(crate) const NO_CONTENTS: [&str; 3] = ["lost+found", "blockraft.toml", "bucket.env"];
 
-/// The node's certificate.
+/// The file with the node's certificate.
 pub(crate) const NODE_CERTIFICATE: &str = "node.pem";
 
-/// The node's private key. After a renewal the file also holds the new certificate.
+/// The file with the node's private key. After a renewal the file also holds the new certificate.
 pub(crate) const NODE_KEY: &str = "node.key";
 
-/// The name of `node.toml` until a restore has ended.
+/// The name that `node.toml` has until a restore has finished.
 pub(crate) const UNFINISHED_RESTORE: &str = "node.toml.restoring";
 
-/// Marks the parent of a data directory until a restore has created the node.
+/// A marker file in the parent of the data directory. It exists from the start of a restore until the restore has
+/// created the node's files.
 pub(crate) const UNFORMED_RESTORE: &str = "restore-begun";
 
 /// The directory inside of `catalog` that keeps the old files during a rebuild.
 pub(crate) const DAMAGED_CATALOG: &str = "damaged";
 
-/// The directory of the swarm.
+/// The subdirectory with the state and keys of the libp2p swarm.
 pub(crate) const SWARM_DIR: &str = "swarm";
 
 /// The file that marks a directory as rolled back.

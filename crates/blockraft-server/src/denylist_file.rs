@@ -1,4 +1,5 @@
-//! The file with the denylist of the gateway, the RPC and the swarm, which is read again when it changes.
+//! Loads a node's local denylist file, which applies to the gateway, the RPC API and the swarm, and reloads it when it
+//! changes.
 
 use core::time::Duration;
 use std::fs;
@@ -17,17 +18,18 @@ use crate::{durable_file, input_rules};
 
 const MARKER_FILE: &str = "had-denylist";
 
-/// A denylist file, and the versions of it that were seen and read.
+/// A node's local denylist file, and the state for detecting changes to it.
 #[derive(Debug)]
 pub(crate) struct DenylistFile {
     path: PathBuf,
-    /// The version that was read last, with or without success.
+    /// The file's version when it was last read, whether or not that succeeded.
     read: Option<FileVersion>,
-    /// The version at the last check.
+    /// The file's version at the last poll of its metadata.
     seen: Option<FileVersion>,
-    /// Whether the file has been blank since the start.
+    /// Whether the denylist file has been blank ever since the node started.
     is_blank: bool,
-    /// A file that tells later starts that the list wasn't always blank.
+    /// The path of the marker file which records that this node has had a non-blank denylist, so that later starts
+    /// refuse a blank one.
     marker: Option<PathBuf>,
 }
 
@@ -75,11 +77,11 @@ impl DenylistFile {
         format!("http_denylist, {path}, is empty: restore the list, or write a comment line (#) to deny nothing")
     }
 
-    /// Makes each new list the active one, until the node ends.
+    /// Polls the denylist file, and activates each valid new version, until the node stops.
     pub(crate) async fn keep(mut self, active: ActiveDenylist) {
         loop {
             sleep(LOOK_INTERVAL).await;
-            // Both reading and freeing a long list take time.
+            // Use a blocking thread, because both parsing a long list and dropping the old one take time.
             let active = active.clone();
             let Ok(((), file)) = spawn_blocking(move || (self.update(&active), self)).await else { return };
             self = file;
@@ -100,13 +102,14 @@ impl DenylistFile {
         }
     }
 
-    /// Reads a new version once it has stayed the same between two checks. A half-written list would deny too little.
+    /// Reads the file if it has changed, but only once it has been the same for two polls, because a half-written list
+    /// would deny too little.
     fn look(&mut self) -> Option<Result<Denylist, anyhow::Error>> {
         let version = FileVersion::of(&self.path);
         if core::mem::replace(&mut self.seen, version) != version || self.read == version {
             return None;
         }
-        // A failed download leaves a blank file.
+        // Treat a blank file as an error, since that is what a failed download leaves.
         let list = read(&self.path).and_then(|list| list.with_context(|| self.blank_message()));
         self.read = version;
         (FileVersion::of(&self.path) == version).then_some(list)
@@ -114,14 +117,14 @@ impl DenylistFile {
 }
 
 impl FileVersion {
-    /// `None` for a missing file.
+    /// Reads the version of the file at `path`. Returns `None` if the file is missing.
     fn of(path: &Path) -> Option<Self> {
         let file = fs::metadata(path).ok()?;
         Some(Self { inode: file.ino(), bytes: file.len(), changed: (file.ctime(), file.ctime_nsec()) })
     }
 }
 
-/// `None` for a blank file.
+/// Reads and parses a denylist file. Returns `None` if it is blank.
 fn read(path: &Path) -> Result<Option<Denylist>, anyhow::Error> {
     let text = fs::File::open(path).and_then(|file| text::read(file, BYTES_MAX));
     let text = text.with_context(|| format!("reading http_denylist, {}", path.display()))?;

@@ -1,4 +1,4 @@
-//! Replaces and removes small files durably, also as TOML.
+//! Durably replaces and removes small files, including TOML files.
 
 use std::path::Path;
 

@@ -63,23 +63,24 @@ pub(crate) enum CatalogDamage {
 /// This node was removed from its cluster forever, so starting the node again is useless.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum Removed {
-    /// The node has applied the entry itself.
+    /// The node has itself applied the log entry that removes it.
     #[error(
         "node {node} was removed from the cluster by entry {index}, permanently; its data directory can be deleted"
     )]
     ByEntry {
-        /// The node.
+        /// The removed node.
         node: NodeId,
-        /// The newest configuration that the node took part in.
+        /// The log index of the newest configuration that the node took part in.
         index: LogIndex,
     },
-    /// The node missed its removal, but enough voters report it that the remaining ones aren't a majority.
+    /// The node never received the entry that removes it, but so many voters report the removal that the others can't
+    /// form a majority.
     #[error(
         "node {node} was removed from the cluster, as node {by} says, permanently; before you delete its data directory, check \
          that `blockraft members list` no longer names the node and that the cluster has your data"
     )]
     AsPeerSays {
-        /// The node.
+        /// The removed node.
         node: NodeId,
         /// A node reporting the removal.
         by: NodeId,
@@ -93,7 +94,7 @@ impl ServerError {
         self.kind
     }
 
-    /// The first cause of the type `E`, such as [`Removed`] or the error of a custom part.
+    /// The first cause of the type `E`, such as [`Removed`] or the error of a custom store or transport.
     #[must_use]
     pub fn find_cause<E: Error + 'static>(&self) -> Option<&E> {
         self.cause.chain().find_map(|cause| cause.downcast_ref())
@@ -112,7 +113,7 @@ impl ServerError {
 }
 
 impl ErrorKind {
-    /// The kind that the causes of an error determine, if any.
+    /// Derives the error kind from the causes of `error`. Returns `None` if none of them implies a kind.
     #[doc(hidden)]
     #[must_use]
     pub fn of(error: &anyhow::Error) -> Option<Self> {
@@ -132,7 +133,7 @@ impl ErrorKind {
         })
     }
 
-    /// An error of this kind, unless the causes determine a more specific kind.
+    /// Wraps `cause` in a server error of this kind, unless the cause implies a more specific kind.
     pub(crate) fn because(self, cause: impl Into<anyhow::Error>) -> ServerError {
         let cause = cause.into();
         ServerError { kind: Self::of(&cause).unwrap_or(self), cause }

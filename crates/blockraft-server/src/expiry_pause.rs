@@ -27,7 +27,8 @@ pub(crate) fn after_restore(catalog: &mut Catalog<Arc<dyn Table>>) -> Result<(),
     Ok(())
 }
 
-/// Appends the pause to a log that ends with a forced recovery, if any pin may expire. Safe to repeat.
+/// Appends an entry that pauses pin expiry, if the log ends with a forced recovery and any pin may expire. Safe to
+/// repeat.
 pub(crate) fn after_recovery(stopped: &StoppedMember<'_>, log: &mut dyn LogStore) -> Result<(), anyhow::Error> {
     let group = stopped.group;
     let state = log.load(group)?.context("the log is empty")?;
@@ -54,14 +55,15 @@ pub(crate) fn after_recovery(stopped: &StoppedMember<'_>, log: &mut dyn LogStore
     Ok(())
 }
 
-/// The state that decides the contents of the pause entry. It comes from the catalog and from the log entries that
-/// aren't applied yet.
+/// The state needed to build the log entry that pauses pin expiry. It comes from the catalog and from the log entries
+/// that aren't applied yet.
 struct ExpiryPauseState {
     after: Anchor,
     is_needed: bool,
-    /// The reference of the setting.
+    /// The name of the reference that stores the `pin_expiry_paused` setting.
     name: Label,
-    /// The targets that the reference may have. An unapplied change can fail, so the entry tries each of them.
+    /// The targets that the setting's reference may have once the log is applied. An unapplied change can fail, so the
+    /// pause entry has a compare-and-swap for each.
     heads: VecDeque<Option<ReferenceTarget>>,
 }
 
@@ -113,7 +115,7 @@ impl ExpiryPauseState {
     }
 }
 
-/// The log entry that follows `after`, and changes references.
+/// Builds a log entry that follows `after` and applies the reference `changes`.
 pub(crate) fn reference_entry(
     after: Anchor,
     changes: impl IntoIterator<Item = ReferenceChange>,
@@ -125,7 +127,7 @@ pub(crate) fn reference_entry(
     entry_after(after, batch)
 }
 
-/// The log entry that follows `after` in the same term.
+/// Builds a log entry for `batch` that follows `after` in the same term.
 pub(crate) fn entry_after(after: Anchor, batch: BatchBuilder) -> Result<Entry, anyhow::Error> {
     let body = batch.finish();
     let position = Position { index: after.position.index.next(), ..after.position };

@@ -26,12 +26,13 @@ pub(crate) fn is_directory(path: &Path) -> io::Result<bool> {
     Ok(metadata(path)?.is_some_and(|found| found.is_dir()))
 }
 
-/// Whether nothing is at `path` for certain. For callers that can't fail, and whose safe choice is "present".
+/// Whether `path` is known not to exist. Returns false after an error, so it suits callers that can't fail and for
+/// which "present" is the safe assumption.
 pub(crate) fn is_absent(path: &Path) -> bool {
     matches!(is_present(path), Ok(false))
 }
 
-/// Adds to a permission error the owner of `path`, or of the directory above it that can't be entered.
+/// Extends a permission error with the owner and mode of `path`, or of the ancestor directory that can't be entered.
 pub(crate) fn with_owner(path: &Path, error: io::Error) -> io::Error {
     if error.kind() != ErrorKind::PermissionDenied {
         return error;
@@ -74,7 +75,7 @@ fn check_writer(directory: &Path, owner: u32, writer: u32) -> io::Result<()> {
     Err(io::Error::new(ErrorKind::PermissionDenied, message))
 }
 
-/// Creates the directory `name` in `parent` if it is missing. Root gives it to the owner of `parent`.
+/// Creates the directory `name` in `parent` if it is missing. When run as root, makes the owner of `parent` its owner.
 pub(crate) fn create_subdirectory(parent: &Path, name: &str) -> io::Result<()> {
     let path = parent.join(name);
     if is_present(&path)? {
@@ -86,7 +87,7 @@ pub(crate) fn create_subdirectory(parent: &Path, name: &str) -> io::Result<()> {
     if made.uid() == ROOT && owner.uid() != ROOT { chown(&path, Some(owner.uid()), Some(owner.gid())) } else { Ok(()) }
 }
 
-/// The name of a local user, or else the id.
+/// Looks up the name of a local user, falling back to the numeric id.
 fn user(id: u32) -> String {
     let users = fs::read_to_string("/etc/passwd").unwrap_or_default();
     let name = users.lines().find_map(|line| {

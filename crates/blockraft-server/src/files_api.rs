@@ -1,4 +1,4 @@
-//! Files and directories through a server, with the default options of `blockraft-files`.
+//! Server methods that add and restore files and directories, with the default options of `blockraft-files`.
 
 use std::path::Path;
 
@@ -15,7 +15,7 @@ use crate::server::Server;
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum AddError {
-    /// Reading or storing failed.
+    /// Reading the files or storing their blocks failed.
     #[error(transparent)]
     Add(#[from] AddPathError),
     /// The blocks couldn't be protected from garbage collection.
@@ -24,7 +24,8 @@ pub enum AddError {
 }
 
 impl Server {
-    /// The cluster's blocks, for the functions of [`files`](crate::files). The value holds a clone of the node.
+    /// Returns a handle to the cluster's blocks, for the functions of [`files`](crate::files). The value holds a clone
+    /// of the node.
     #[must_use]
     pub fn access(&self) -> NodeAccess {
         NodeAccess { node: self.node.clone(), consistency: Consistency::default() }

@@ -21,7 +21,7 @@ use tracing::{info, warn};
 use crate::settings::ServiceSettings;
 use crate::side_threads::BackgroundRuntime;
 
-/// The running HTTP server, which has threads if it has an address.
+/// The running HTTP server. It has its own threads only if it listens on an address.
 pub(crate) struct HttpService {
     pub(crate) api: Option<SocketAddr>,
     pub(crate) gateway: Option<SocketAddr>,
@@ -31,7 +31,8 @@ pub(crate) struct HttpService {
     pub(crate) names: watch::Sender<BTreeMap<NodeId, String>>,
 }
 
-/// Serves HTTP as the settings say, or on those of Kubo's default addresses that are free.
+/// Starts the HTTP server on the configured addresses or, with `at_kubo_addresses`, on those of Kubo's default
+/// addresses that are free.
 pub(crate) async fn start(
     node: &Node,
     services: &ServiceSettings,
@@ -50,7 +51,8 @@ pub(crate) async fn start(
     let gateway = server.gateway_address();
     let serving = node.task_watch().endless("http", server.run());
     if api.or(gateway).is_none() {
-        // The other members may still name a gateway of an earlier start. The server corrects that, and ends with the node.
+        // Run the server even without listeners: other members may still advertise this node's gateway from an earlier
+        // start, and the server corrects that. The task ends with the node.
         tokio::spawn(serving);
         return Ok(HttpService { api, gateway, threads: None, drain, names });
     }
@@ -61,12 +63,12 @@ pub(crate) async fn start(
     Ok(HttpService { api, gateway, threads: Some(threads), drain, names })
 }
 
-/// Checks the settings for HTTP, and the files that they name.
+/// Validates the HTTP settings, and the certificate and key files that they refer to.
 pub(crate) fn check_settings(services: &ServiceSettings) -> Result<(), anyhow::Error> {
     check(services, HttpsCertificate::of(services)?.is_some())
 }
 
-/// Binds the addresses for HTTP that the settings name.
+/// Binds the configured HTTP API and gateway addresses.
 async fn bind(
     node: &Node,
     services: &ServiceSettings,
@@ -91,7 +93,7 @@ async fn bind(
     Ok((server, certificate))
 }
 
-/// The configuration, apart from the addresses and the certificate.
+/// Builds the HTTP configuration from the settings, except for the addresses and the certificate.
 fn without_addresses(services: &ServiceSettings) -> HttpConfig {
     let mut config = HttpConfig::new(services.http_kubo_version.as_deref().unwrap_or(KUBO_VERSION));
     config.release_for_kubo = services.http_kubo_version.is_none().then(|| VERSION_FOR_KUBO.to_owned());
@@ -110,7 +112,7 @@ fn without_addresses(services: &ServiceSettings) -> HttpConfig {
     config
 }
 
-/// The addresses of a server.
+/// The listening addresses of the HTTP API and the gateway.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct HttpAddresses {
     pub(crate) api: SocketAddr,
@@ -244,20 +246,21 @@ impl core::fmt::Debug for CertificatePem {
     }
 }
 
-/// The addresses of Kubo, which clients try first.
+/// Kubo's default API and gateway addresses, which IPFS clients try first.
 pub(crate) const KUBO_ADDRESSES: HttpAddresses = HttpAddresses {
     api: SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 5001),
     gateway: SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 8080),
 };
 
-/// How often the files are read.
+/// How often the HTTPS certificate and key files are checked for changes.
 const LOOK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The version of Kubo that is reported to IPFS clients by default. Some clients check it: `ipfshttpclient` accepts
 /// 0.4.23 to 0.8.0.
 const KUBO_VERSION: &str = "0.7.0";
 
-/// The version for Kubo's own command line, which sends line breaks in file names unescaped to versions before 0.23.
+/// The version that is reported to Kubo's own CLI. To servers older than 0.23, that CLI sends line breaks in file names
+/// unescaped.
 const VERSION_FOR_KUBO: &str = "0.40.1";
 
 #[cfg(test)]

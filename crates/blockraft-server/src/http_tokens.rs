@@ -1,4 +1,4 @@
-//! Makes, lists and removes the tokens for HTTP. Changes need the client `admin`.
+//! Creates, lists and removes HTTP access tokens. Changes need the `admin` client.
 
 use blockraft_catalog::settings_records::cid_of;
 use blockraft_catalog::{Owner, ReferenceTarget, ReservedReferenceKind};
@@ -13,23 +13,23 @@ use thiserror::Error;
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct TokenGrant {
-    /// The permissions.
+    /// Which operations the token permits.
     pub scope: TokenScope,
-    /// The limit for the total bytes stored with the token.
+    /// The maximum total number of bytes that may be stored with the token.
     pub quota: Option<u64>,
     /// The expiry in seconds since 1970.
     pub end: Option<u64>,
 }
 
-/// A token of the cluster.
+/// An HTTP access token in a listing of the cluster's tokens.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct ListedToken {
-    /// The name.
+    /// The token's name.
     pub name: TokenName,
-    /// The record, without the secret.
+    /// The token's stored record, which doesn't contain the secret.
     pub token: Token,
-    /// The bytes stored with the token, which are counted only for a quota.
+    /// The number of bytes stored with the token. It is tracked only for tokens with a quota.
     pub used: Option<u64>,
 }
 
@@ -37,16 +37,16 @@ pub struct ListedToken {
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum HttpTokenError {
-    /// The name is taken.
+    /// A token with this name already exists.
     #[error("there is a token called {0} already")]
     Exists(TokenName),
     /// The reference with this name isn't a token that this release can read.
     #[error("{}: the token was created by a newer release, and can't be read", blockraft_input::escape::escaped(.0))]
     Foreign(String),
-    /// A request failed.
+    /// A request to the cluster failed.
     #[error(transparent)]
     Cluster(#[from] DagError),
-    /// Owners can't administer the cluster.
+    /// An owner's token was requested with the `admin` scope, but owners can't administer the cluster.
     #[error("the token of an owner can't have the scope admin: use read, write or pin")]
     OwnedAdmin,
 }
@@ -61,7 +61,7 @@ impl TokenGrant {
 
 /// Makes a token, and returns its text. The cluster keeps only a hash of the secret.
 ///
-/// From its first token on, a cluster requires tokens on loopback too.
+/// Once its first token is created, a cluster requires tokens on loopback too.
 ///
 /// # Errors
 /// See [`HttpTokenError`]. After an unknown outcome, remove the token and make it again.
@@ -115,7 +115,7 @@ async fn require_tokens(client: &Client) -> Result<(), DagError> {
     }
 }
 
-/// All tokens in the order of their names. The stream continues after [`HttpTokenError::Foreign`].
+/// Streams all tokens, sorted by name. The stream continues after [`HttpTokenError::Foreign`].
 pub fn list(client: &Client) -> BoxStream<'_, Result<ListedToken, HttpTokenError>> {
     let pages = stream::try_unfold(Some(None::<String>), move |next| async move {
         let Some(after) = next else { return Ok::<_, HttpTokenError>(None) };

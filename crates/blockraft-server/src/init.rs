@@ -34,9 +34,9 @@ pub struct InitOptions {
 /// The cluster that `init` created.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InitializedCluster {
-    /// The new cluster.
+    /// The id of the new cluster.
     pub cluster: ClusterId,
-    /// The members.
+    /// The cluster's initial members.
     pub members: Vec<InitializedMember>,
     /// The client credentials directory.
     pub client_dir: PathBuf,
@@ -66,25 +66,25 @@ pub enum InitError {
     /// Two members would listen on the same address.
     #[error("two members can't listen on {address}")]
     SharedAddress {
-        /// The address.
+        /// The duplicate address.
         address: SocketAddr,
     },
     /// Two members would have the same host name and port.
     #[error("two members can't listen on {address}")]
     SharedName {
-        /// The name and the port.
+        /// The duplicate host name and port.
         address: PeerAddress,
     },
-    /// Members must know each other's port in advance.
+    /// An address has port 0, but members must know each other's ports in advance.
     #[error("{address} doesn't specify a port")]
     NoPort {
-        /// The address.
+        /// The address without a port.
         address: SocketAddr,
     },
-    /// An address must lead to the same member from every machine.
+    /// An address doesn't identify a single host. It must lead to the same member from every machine.
     #[error("{address} isn't the address of a single host")]
     NotOneHost {
-        /// The address.
+        /// The rejected address.
         address: SocketAddr,
     },
     /// A certificate couldn't be issued.
@@ -140,7 +140,8 @@ pub(crate) fn form_with(
 
     let unreadable = |source| DataDirError::Io { attempt: "reading", path: dir.clone(), source };
     if members.len() > 1 && is_present(&dir.join("blockraft.toml")).map_err(unreadable)? {
-        // Only a single node reads the settings beside its data directory.
+        // Refuse a settings file that would be ignored: only a single node reads one from the parent of its data
+        // directory.
         return Err(DataDirError::Exists { path: dir.join("blockraft.toml") }.into());
     }
     prepare(&dir)?;
@@ -188,7 +189,7 @@ pub(crate) fn first_validity(node: NodeId) -> CertificateValidity {
     CertificateValidity::starting_now(SUBJECT_DAYS.saturating_sub(earlier))
 }
 
-/// Draws a random key for stateless resets.
+/// Generates a random key for QUIC stateless resets.
 pub(crate) fn draw_reset_key() -> [u8; 64] {
     core::array::from_fn(|_| random())
 }

@@ -1,4 +1,4 @@
-//! The rules for paths and secrets that options, variables and settings share.
+//! Validation of paths and secrets, shared by command-line options, environment variables and settings.
 
 use std::env;
 use std::error::Error;
@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use blockraft_http::Denylist;
 use blockraft_input::value;
 
-/// A path without stray spaces, quotes and line ends, unless it exists with them.
+/// Strips stray spaces, quotes and line endings from a path that a user typed, unless the path exists with them.
 ///
 /// Without that exception, a node whose data is under such a name would start on a new, empty directory.
 ///
@@ -36,7 +36,7 @@ pub fn path(typed: impl AsRef<Path>) -> Result<PathBuf, String> {
     Ok(path.to_owned())
 }
 
-/// Refuses a value that a later message must not quote.
+/// Rejects a value that looks like a secret, so that no later error message quotes it.
 ///
 /// # Errors
 /// `text` has a backup key, or a cluster's secret or PEM, plain or in base64.
@@ -47,9 +47,10 @@ pub fn refuse_secret(text: &str) -> Result<(), &'static str> {
     Ok(())
 }
 
-/// Whether an error may quote a refused value: not a secret, a token, several lines, or a URL with a user or query.
+/// Whether an error message may quote a rejected value. It may not quote a secret, a token, several lines, or a URL
+/// with a user name or query.
 ///
-/// This is no reason to refuse a value, since the path `/srv/blockraft_data` resembles a token.
+/// Don't use this to reject values: a valid path such as `/srv/blockraft_data` looks like a token.
 #[must_use]
 pub fn is_quotable(text: &str) -> bool {
     let has_credentials = text.split_once(':').is_some_and(|(_, rest)| rest.contains(['@', '?']));

@@ -1,4 +1,4 @@
-//! Finds the data directory in the directory that a user names, or creates a single node there.
+//! Finds the data directory at or below a path that a user gives, or creates a single-node cluster there.
 
 use std::iter::successors;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
@@ -13,7 +13,7 @@ use crate::data_dir::{DataDir, UNFINISHED_RESTORE, UNFORMED_RESTORE};
 use crate::file_access::{is_absent, is_present};
 use crate::init::{self, InitOptions, single_node_data_dir};
 
-/// The data directory: `directory` itself, or the only one inside.
+/// Finds the data directory: `directory` itself, or the only one directly inside it.
 pub(crate) fn find(directory: &Path) -> Result<Option<PathBuf>, anyhow::Error> {
     let single_node = single_node_data_dir(directory);
     for marker in
@@ -54,7 +54,8 @@ pub(crate) fn settings_file(dir: &Path) -> Result<Option<PathBuf>, anyhow::Error
     Ok(files.pop())
 }
 
-/// The settings files in the working directory and beside `dir` that a node doesn't read, since it reads `used`.
+/// Finds the settings files in the working directory and in the parent of `dir` that the node ignores, because it reads
+/// `used`.
 pub(crate) fn ignored_settings_files(dir: &Path, used: Option<&Path>) -> Vec<PathBuf> {
     let used = used.and_then(|file| file.canonicalize().ok());
     let nearby = [PathBuf::from(SETTINGS), dir.join("..").join(SETTINGS)];
@@ -64,10 +65,11 @@ pub(crate) fn ignored_settings_files(dir: &Path, used: Option<&Path>) -> Vec<Pat
     files
 }
 
-/// The distinct files called `name` in `dir` and the directories around it, the innermost first.
+/// Finds the distinct files called `name` in `dir` and in the enclosing directories that `around` returns, innermost
+/// first.
 ///
-/// `dir` is the data directory, or else the named directory. A file that can't be examined counts, so that reading it
-/// fails.
+/// `dir` is the data directory or, if there is none yet, the directory that the user gave. A file that can't be
+/// examined is included, so that reading it reports the error.
 pub(crate) fn files(dir: &Path, name: &str) -> Vec<PathBuf> {
     let files = successors(Some(dir.components().as_path().to_owned()), |dir| around(dir))
         .map(|directory| directory.join(name));
@@ -98,21 +100,21 @@ pub(crate) fn free_port(address: SocketAddr) -> Result<SocketAddr, anyhow::Error
     Ok(socket.local_addr()?)
 }
 
-/// A free address on loopback that is likely to be free after a restart too.
+/// Picks a free loopback address whose port is likely to be free after a restart too.
 pub(crate) fn lasting_address() -> SocketAddr {
     let at = |port| SocketAddr::new(SINGLE_NODE_ADDRESS.ip(), port);
     (0..64).map(|_| at(random_range(LASTING_PORTS))).find(|address| UdpSocket::bind(address).is_ok()).unwrap_or(at(0))
 }
 
-/// The listen address of the program's single node.
+/// The default listen address of a single node under `blockraft serve`.
 pub(crate) const SINGLE_NODE_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 4001);
 
-/// The data directory on the volume of a member that was started with a secret.
+/// The name of the data directory on a member's volume, in a cluster that is bootstrapped from a shared secret.
 pub(crate) const ON_VOLUME: &str = "node";
 
 pub(crate) const SETTINGS: &str = "blockraft.toml";
 
-/// Ports that Linux doesn't give to outgoing sockets.
+/// Ports above Linux's ephemeral range, which outgoing sockets therefore won't take.
 const LASTING_PORTS: Range<u16> = 61_000..u16::MAX;
 
 #[cfg(test)]

@@ -12,8 +12,9 @@
 //!    every block in the request. The outcome of a partly executed batch is unknown.
 //! 3. Requests are independent. The service limits their number, and the listener limits their total size. Excess
 //!    requests are rejected as busy and are safe to retry.
-//! 4. The block data buffered for responses is limited, and one client can use at most half of it. When that buffer is
-//!    full, a request is rejected as overloaded. Blocks that don't fit in one response are omitted.
+//! 4. The block data buffered for responses is limited, and one client can use at most a quarter of the node's memory
+//!    budget. When that buffer is full, a request is rejected as overloaded. Blocks that don't fit in one response are
+//!    omitted.
 
 mod actions;
 mod audit;

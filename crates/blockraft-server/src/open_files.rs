@@ -10,14 +10,15 @@ use tracing::{info, warn};
 /// database has open beside its tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct OpenFileLimits {
-    /// Segments of the block store.
+    /// The maximum number of open segment files of the block store.
     pub(crate) segments: usize,
-    /// Tables of each of the three databases: the log, the catalog, and the index of the block store.
+    /// The maximum number of open SST files for each of the three RocksDB databases: the log, the catalog, and the
+    /// block store's index.
     pub(crate) database: usize,
 }
 
 impl OpenFileLimits {
-    /// Raises this process's limit to the system's maximum, and divides the result.
+    /// Raises this process's soft limit of open files to the hard limit, and divides it among the stores.
     pub(crate) fn claim() -> Self {
         let limit = getrlimit(Resource::Nofile);
         let granted = match setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit }) {
@@ -41,19 +42,20 @@ impl OpenFileLimits {
         Self { segments: (granted / 4).min(SEGMENTS_MAX), database: (granted / 8).clamp(DATABASE_MIN, DATABASE_MAX) }
     }
 
-    /// The limits of the block store.
+    /// The open-file limits for the block store: its segments and its index.
     pub(crate) fn store(self) -> StoreFiles {
         StoreFiles::new(self.segments).with_index(self.database)
     }
 }
 
-/// Enough for a terabyte of large blocks. More open segments would not make reads noticeably faster.
+/// The maximum number of open segment files: enough for a terabyte of large blocks. More would not make reads
+/// noticeably faster.
 const SEGMENTS_MAX: usize = 4_096;
-/// With a lower limit, a node may run out of files while its databases grow.
+/// The open-file limit below which a node warns: it may then run out of file descriptors as its databases grow.
 const GRANTED_MIN: u64 = 128;
-/// The minimum that RocksDB accepts.
+/// The minimum open-file limit that RocksDB accepts for a database.
 const DATABASE_MIN: usize = 20;
-/// Enough for tables of 64 GiB in all.
+/// The maximum number of open files per database: enough for 64 GiB of SST files.
 const DATABASE_MAX: usize = 1_024;
 
 #[cfg(test)]

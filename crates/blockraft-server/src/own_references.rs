@@ -81,6 +81,6 @@ pub(crate) async fn delete_those_of_removed(
     Ok(())
 }
 
-/// The listing limit: twice the limit of the most numerous kind of reference, which concurrent writers can exceed
-/// slightly.
+/// The number of references at which a listing stops. It is twice the limit for the most numerous kind of reserved
+/// reference, since concurrent writers can slightly exceed that limit.
 const LISTED_MAX: usize = 20_000;

@@ -1,4 +1,5 @@
-//! The four parts of a node, default or custom, and the safety rules around custom parts.
+//! Opens a node's four replaceable components (log, catalog table, block store and transport), and enforces the safety
+//! rules for custom ones.
 
 pub(crate) mod custom;
 pub(crate) mod file_watch;

@@ -34,12 +34,12 @@ use crate::rebuild::previous_stores;
 use crate::stored_fence::{self, StoredBucketFence};
 use crate::{durable_file, expiry_pause, location, rehearsal, rollback_verdict};
 
-/// The part of a cluster's state that a data directory holds.
+/// A summary of the cluster state that a stopped node's data directory contains.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DataDirStateSummary {
-    /// The cluster.
+    /// The cluster id.
     pub cluster: ClusterId,
-    /// The remaining state.
+    /// The Raft state that has survived on this node.
     pub remnant: SurvivorState,
 }
 
@@ -48,11 +48,11 @@ pub struct DataDirStateSummary {
 pub struct RecoveryOutcome {
     /// The state of the directory before the recovery.
     pub before: SurvivorState,
-    /// The executed plan.
+    /// The recovery plan that was carried out.
     pub plan: ForcedRecoveryPlan,
 }
 
-/// The data directory on the volume `dir`, or else `dir` itself.
+/// Returns the data directory inside the volume `dir`, or else `dir` itself.
 ///
 /// # Errors
 ///
@@ -61,18 +61,18 @@ pub fn data_dir_in(dir: &Path) -> Result<PathBuf, anyhow::Error> {
     Ok(location::find(dir)?.unwrap_or_else(|| dir.to_owned()))
 }
 
-/// Whether a data directory is on the volume of a member that starts with a secret.
+/// Whether a data directory belongs to a member that is started with a cluster secret and a member list.
 #[doc(hidden)]
 #[must_use]
 pub fn starts_with_secret(data_dir: &Path) -> bool {
-    // Only such a volume has a member list, readable or not.
+    // Only such a member's volume has a saved member list. An unreadable list counts too.
     !MemberVolume::listed_around(data_dir).is_ok_and(|listed| listed.is_empty())
 }
 
 /// Examines the data directory of a stopped node.
 ///
 /// A log that is damaged or has lost its tail stays unchanged, as evidence. A node that has dropped its log for a
-/// rebuild is assessed from the kept files, if those are readable.
+/// rebuild is assessed from the log and catalog that were saved before the rebuild, if those are readable.
 ///
 /// # Errors
 ///
@@ -87,12 +87,12 @@ pub fn survey(path: &Path) -> Result<DataDirStateSummary, anyhow::Error> {
     Ok(DataDirStateSummary { cluster: stopped.cluster, remnant: stopped.survey(&log)? })
 }
 
-/// The [newest intact](Repository::newest_intact) checkpoint or restore point in the bucket of a stopped node, if it is
-/// beyond `reach`, and the address of its prefix. Reads no blocks, and writes nothing.
+/// The [newest intact](Repository::newest_intact) checkpoint or restore point in the bucket of a stopped node, if its
+/// log position is after `reach`, and the address of its prefix. Reads no blocks, and writes nothing.
 ///
 /// # Errors
 ///
-/// As for [`survey`], or the bucket can't be read with the node's keys.
+/// As for [`survey`], or the bucket can't be read with the node's bucket credentials.
 pub async fn further_checkpoint(
     path: &Path,
     reach: Position,
@@ -128,7 +128,8 @@ fn cluster_prefix(directory: &DataDir) -> Result<Option<String>, anyhow::Error> 
     }))
 }
 
-/// The kept catalog and log, if the node has dropped its log for a rebuild and hasn't got the entries back.
+/// Opens the catalog and log that were saved before a rebuild, if the node has discarded its log for that rebuild and
+/// hasn't yet received the entries again.
 fn before_rebuild<'a>(
     directory: &DataDir,
     genesis: &'a Membership,
@@ -141,7 +142,7 @@ fn before_rebuild<'a>(
     let open = || {
         let stopped = stopped(directory, &aside, genesis)?;
         let mut first = Vec::new();
-        // Read the whole table, because opening it reads only a few records.
+        // Scan the whole table to detect damage, because opening it reads only a few records.
         loop {
             let mut page = stopped.table.view().scan(KeyRange { first: &first, end: &[u8::MAX; 8] }, 1_024)?;
             let Some((last, _)) = page.pop() else { break };
@@ -183,8 +184,8 @@ pub fn is_rolled_back(path: &Path) -> Result<bool, anyhow::Error> {
 /// lost.
 ///
 /// The recovery is durable when the function returns, and safe to repeat. If any pins expire, it also sets the cluster
-/// setting `pin_expiry_paused`, because the node may lack renewals. A fenced node is recovered only if `lost` has the
-/// node that fenced it, and the recovery then lifts the fence.
+/// setting `pin_expiry_paused`, because the node may lack recent renewals of pins. A fenced node is recovered only if
+/// `lost` has the node that fenced it, and the recovery then lifts the fence.
 ///
 /// # Errors
 ///
@@ -203,7 +204,8 @@ pub async fn recover(path: &Path, lost: &BTreeSet<NodeId>) -> Result<RecoveryOut
     }
     let genesis = directory.identity.genesis();
     put_in_place(&directory)?;
-    // The kept files are recovered in place: without the recovery, their old term must never be served again.
+    // If a rebuild has saved an older log and catalog, recover those where they are, and move them back only
+    // afterwards: the node must never run with their old term again.
     let earlier = before_rebuild(&directory, &genesis)?;
     let goes_back = earlier.is_some();
     let (stopped, mut opened) = if let Some((stopped, log)) = earlier {
@@ -268,8 +270,9 @@ pub fn fenced_by(path: &Path) -> Result<Option<NodeId>, anyhow::Error> {
 /// Lets a stopped node rejoin its cluster after a mistaken forced recovery of another node has
 /// [fenced](blockraft_node::Node::superseded_by) it. Returns whether the node was fenced.
 ///
-/// Stop the recovered node first, and wipe its disk. **The writes that it has acknowledged are lost.** It can't fence this
-/// node again. If it runs, it fences itself once it has asked this node, for which it needs the CA or client credentials.
+/// Stop the recovered node first, and wipe its disk. **The writes that it has acknowledged are lost.** The recovered
+/// node can't fence this node again. If it still runs, it fences itself once it has queried this node, for which it
+/// needs the CA or client credentials.
 ///
 /// # Errors
 ///
@@ -278,7 +281,8 @@ pub fn lift_fence(path: &Path) -> Result<bool, anyhow::Error> {
     stored_fence::lift(&DataDir::open(path)?)
 }
 
-/// The log of a stopped node; for a damaged log, a new log beside it with the salvaged entries.
+/// The log on which a recovery works: the stopped node's own log or, if that is damaged, a new log with the entries
+/// salvaged from it.
 struct RecoverySourceLog {
     log: RocksLog,
     salvaged: Option<SalvagedLog>,
@@ -326,7 +330,7 @@ impl RecoverySourceLog {
         let target = directory.log();
         let recovered = recovered(directory);
         if is_present(&recovered)? {
-            // Left over from a recovery that ended before the damaged log was moved away.
+            // Remove the leftover of an earlier recovery that was interrupted before it moved the damaged log away.
             fs::remove_dir_all(&recovered).with_context(|| format!("removing {}", recovered.display()))?;
         }
         // After this rename the recovered log is complete, and the next attempt finds it if a later step fails.
@@ -338,7 +342,8 @@ impl RecoverySourceLog {
     }
 }
 
-/// Finishes a recovery after an interruption between the last two steps.
+/// Renames the recovered log to `log`, if the damaged log has already been moved away. This also finishes a recovery
+/// that was interrupted between those two renames.
 pub(crate) fn put_in_place(directory: &DataDir) -> Result<(), anyhow::Error> {
     let target = directory.log();
     let recovered = recovered(directory);
@@ -348,7 +353,7 @@ pub(crate) fn put_in_place(directory: &DataDir) -> Result<(), anyhow::Error> {
     durable_file::rename(&recovered, &target).context("moving the recovered log into place")
 }
 
-/// The path of a salvaged and recovered log until the damaged log is moved away.
+/// The temporary path of a salvaged and recovered log, until it replaces the damaged log.
 fn recovered(directory: &DataDir) -> PathBuf {
     directory.log().with_extension("recovered")
 }
@@ -367,5 +372,5 @@ fn stopped<'a>(
     Ok(StoppedMember { cluster, node, incarnation, group: GROUP, genesis, table })
 }
 
-/// The Raft group of every node that this program serves.
+/// The id of the only Raft group that a blockraft server runs.
 pub(crate) const GROUP: GroupId = GroupId(0);

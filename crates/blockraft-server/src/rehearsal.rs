@@ -1,7 +1,8 @@
 //! A copy of a data directory on which a forced recovery is rehearsed, marked by the empty file `rehearsal`.
 //!
-//! The copy has the real cluster's keys and bucket. So its node only reads the bucket, and has no swarm. It connects to no
-//! other node: it would fence the real members, and a member that joined it would lack the mark.
+//! The copy has the real cluster's keys and bucket. So a node that runs on the copy treats the bucket as read-only, and
+//! doesn't join the IPFS network. It also connects to no other node, because it would fence the real members, and a
+//! member that joined it would not have the `rehearsal` file.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -26,7 +27,7 @@ pub(crate) fn is_marked(directory: &DataDir) -> Result<bool, anyhow::Error> {
     path.try_exists().with_context(|| format!("looking for {}", path.display()))
 }
 
-/// An opener or an object store that refuses every write.
+/// Wraps a bucket opener or an object store, and refuses every write to the bucket.
 #[derive(Debug)]
 pub(crate) struct ReadOnlyBucketWrapper<T>(pub(crate) T);
 

@@ -19,10 +19,11 @@ use crate::certificates::{CaDirectory, CertificateError, leads_back, replace_cre
 use crate::data_dir::{NODE_CERTIFICATE, NODE_KEY, NodeFile, read_credentials};
 use crate::token::since_1970;
 
-/// New credentials for one member. The certificate names cluster, node and incarnation.
+/// New credentials for one member. The certificate identifies the cluster, the node and its incarnation.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct RenewalToken {
-    /// The version of the token format. An invitation lacks the field.
+    /// The version of the token format. A join token doesn't have this field, so it can't be mistaken for a renewal
+    /// token.
     renewal_format: u32,
     /// When the token expires, in seconds since 1970.
     expires: u64,
@@ -56,7 +57,7 @@ pub enum RenewalError {
     /// The token is for another cluster, node or incarnation, is damaged, or its certificate isn't valid now.
     #[error("this node can't use the renewal token")]
     Unfit(#[from] CredentialsError),
-    /// The token was made before a change of the authority that the node knows already.
+    /// The token was issued before a CA rotation that the node has already applied.
     #[error("the token is older than the last CA rotation; make a new one")]
     Outdated,
     /// The data directory can't be read or written.
@@ -68,7 +69,7 @@ impl RenewalToken {
     /// Makes a token that is accepted for `lifetime`, and returns the validity of its certificate.
     ///
     /// # Errors
-    /// The authority can't issue the certificate.
+    /// The CA can't issue the certificate.
     pub fn issue(
         dir: &CaDirectory,
         node: NodeId,
@@ -92,7 +93,7 @@ impl RenewalToken {
         toml::to_string(self).expect("numbers and strings always serialize to TOML")
     }
 
-    /// Reads the token in a file, which may have a byte order mark and the line ends of Windows.
+    /// Reads a token from a file. A byte order mark and Windows line endings are accepted.
     ///
     /// # Errors
     /// See [`RenewalError`].
@@ -121,7 +122,8 @@ impl RenewalToken {
         if late > 0 {
             return Err(RenewalError::Expired { ago: Duration::from_secs(late) });
         }
-        // Missing or damaged credentials are a reason to renew, not to refuse.
+        // Refuse a token that would undo a CA rotation. Skip this check if the current credentials are missing or
+        // damaged, since a renewal is what repairs them.
         if read_credentials(data_dir).is_ok_and(|shown| leads_back(&shown, &self.authority).unwrap_or(false)) {
             return Err(RenewalError::Outdated);
         }

@@ -1,7 +1,7 @@
 //! The revoked keys, which every node of the cluster refuses.
 //!
-//! Each is a named reference of the catalog, so that all nodes learn of it through the log. A node also keeps the list in
-//! its data directory: it refuses the keys before its catalog is open.
+//! Each revoked key is stored as a named reference in the catalog, so the log replicates it to all nodes. A node also
+//! saves the list in its data directory, so that it can refuse the keys at startup, before its catalog is open.
 
 use core::fmt::Write;
 use core::time::Duration;
@@ -30,19 +30,19 @@ pub struct RevokedKeyRecord {
     pub since: u64,
 }
 
-/// The name of the reference for a key.
+/// Returns the name of the catalog reference that records `key` as revoked.
 #[must_use]
 pub fn reference_name(key: &KeyFingerprint) -> String {
     format!("{REVOKED_KEYS_PREFIX}{key}")
 }
 
-/// The key that a reference names, if any.
+/// Parses the revoked key's fingerprint from a reference name; `None` for any other reference.
 #[must_use]
 pub fn key_of(reference_name: &str) -> Option<KeyFingerprint> {
     reference_name.strip_prefix(REVOKED_KEYS_PREFIX)?.parse().ok()
 }
 
-/// The holder of a certificate, in words.
+/// Describes the holder of a certificate, such as `node 3` or `client laptop`.
 #[must_use]
 pub fn holder(subject: &Subject) -> String {
     match subject {
@@ -51,7 +51,7 @@ pub fn holder(subject: &Subject) -> String {
     }
 }
 
-/// Reads the list that a data directory keeps. An unreadable line is left out, with a warning.
+/// Reads the revoked keys saved in the file at `path`. An invalid line is skipped, with a warning.
 pub(crate) fn read(path: &Path) -> BTreeSet<KeyFingerprint> {
     let text = match fs::File::open(path).and_then(|file| text::read(file, text::BYTES_MAX)) {
         Ok(text) => text,
@@ -69,7 +69,8 @@ pub(crate) fn read(path: &Path) -> BTreeSet<KeyFingerprint> {
     keys.into_iter().flatten().collect()
 }
 
-/// Lets the transport refuse the keys that the catalog lists, and keeps the list at `path`, until the node ends.
+/// Polls the catalog for revoked keys until the node stops. Makes the transport refuse them, and saves the list to
+/// `path`.
 pub(crate) async fn follow(
     node: Node,
     transport: Weak<QuicTransport>,
@@ -82,12 +83,14 @@ pub(crate) async fn follow(
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         looks.tick().await;
-        // After a start, the catalog may be older than the file until the log was applied. Keys are only added then.
+        // After a restart, the catalog may be older than the saved list. Until a linearizable read shows that the
+        // catalog has caught up, keys are only added to the list, never removed.
         if !is_caught_up {
             let time_max = node.adaptive_timeout(LOOK_INTERVAL, 1);
             is_caught_up = matches!(timeout(time_max, listed(&node, Consistency::Linearizable)).await, Ok(Ok(_)));
         }
-        // The node is stopping, or its disk fails, which is reported elsewhere.
+        // Try again at the next tick. The read fails only if the node is stopping or its disk is failing, which is
+        // reported elsewhere.
         let Ok(mut listed) = listed(&node, Consistency::Local).await else { continue };
         if !is_caught_up {
             listed.extend(&known);
@@ -139,13 +142,13 @@ pub const REVOKED_KEYS_PREFIX: &str = ReservedReferenceKind::RevokedKey.prefix()
 /// The maximum number of revoked keys in a cluster. `blockraft lost-key add` refuses more.
 pub const REVOKED_KEYS_MAX: usize = 10_000;
 
-/// The first line of the file.
+/// The header line of the file that stores the revoked keys.
 const FIRST_LINE: &str = "# blockraft lost keys 1";
 
 /// How often a node checks its catalog for revoked keys.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The number of references per page.
+/// The maximum number of references per page when listing the revoked keys.
 const PAGE: usize = 1_000;
 
 #[cfg(test)]

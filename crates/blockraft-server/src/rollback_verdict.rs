@@ -1,7 +1,7 @@
-//! The file `rolled-back`, which marks a data directory as rolled back.
+//! The file `rolled-back`, which records that a data directory was reset to an older state, such as an old copy.
 //!
-//! At the next start, the members that know the missing state may be down. So the node writes their report down before
-//! its process ends, and refuses to start from then on. Only a forced recovery removes the file.
+//! Other members detect a rollback, but they may be down at the next start. So the node saves their report before its
+//! process exits, and refuses to start from then on. Only a forced recovery removes the file.
 
 use std::error::Error;
 use std::fs;
@@ -21,20 +21,20 @@ use crate::durable_file;
 #[derive(Debug, Error)]
 #[error("{said} (detected at an earlier start and recorded in {})", path.display())]
 pub(crate) struct StoredRollbackDetection {
-    /// The member that has seen the node further ahead, unless the file is damaged.
+    /// The member that reported having seen a newer state of this node; `None` if the `rolled-back` file is damaged.
     pub(crate) remembered_by: Option<NodeId>,
     said: String,
     path: PathBuf,
 }
 
-/// The contents of the file.
+/// The contents of the `rolled-back` file.
 #[derive(Serialize, Deserialize)]
 struct RollbackVerdict {
     remembered_by: NodeId,
     said: String,
 }
 
-/// Reads the verdict at `path`, if the file exists. A damaged file counts as a verdict too.
+/// Reads the `rolled-back` file at `path`, if it exists. A damaged file also counts as a detected rollback.
 pub(crate) fn read(path: &Path) -> io::Result<Option<StoredRollbackDetection>> {
     let text = match fs::read(path) {
         Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
@@ -58,13 +58,14 @@ pub(crate) fn keep(path: &Path, ended: &anyhow::Error) {
     }
 }
 
-/// Whether `error` says that a data directory was rolled back, found now or earlier.
+/// Whether `error` reports a rolled-back data directory, detected either by this process or at an earlier start.
 pub(crate) fn is_in(error: &anyhow::Error) -> bool {
     error.chain().any(|cause| cause.is::<StoredRollbackDetection>() || found_now(cause).is_some())
 }
 
 fn found_now<'a>(cause: &'a (dyn Error + 'static)) -> Option<&'a RolledBack> {
-    // `StartError` and `StopReason` don't expose the finding in the chain of causes.
+    // `StartError` and `StopReason` don't expose their `RolledBack` value as an error source, so unwrap them
+    // explicitly.
     if let Some(StartError::BehindItsPast(found)) = cause.downcast_ref() {
         return Some(found);
     }

@@ -1,6 +1,7 @@
-//! Keeps the scrub's checkpoint over restarts, in the file `scrub` of the data directory.
+//! Saves the progress of the block scrub across restarts, in the file `scrub` of the data directory.
 //!
-//! A crash repeats the last seconds of a pass. An unreadable file counts as missing, with a warning.
+//! After a crash, the scrub repeats the last few seconds of its work. An unreadable file is treated as missing, with a
+//! warning.
 
 use core::time::Duration;
 use std::fs::File;
@@ -19,12 +20,12 @@ use crate::durable_file;
 #[derive(Clone, Debug)]
 pub(crate) struct ScrubCheckpointFile {
     path: PathBuf,
-    /// The contents of the file; locked during a write.
+    /// The checkpoint that the file currently contains. The lock is held while the file is written.
     written: Arc<Mutex<ScrubCheckpoint>>,
 }
 
 impl ScrubCheckpointFile {
-    /// Reads the file of a data directory.
+    /// Reads the saved scrub checkpoint from the data directory, or returns the default if there is no usable one.
     pub(crate) fn open(directory: &Path) -> (Self, ScrubCheckpoint) {
         let path = directory.join("scrub");
         let mut bytes = Vec::new();
@@ -39,7 +40,7 @@ impl ScrubCheckpointFile {
         (Self { path, written: Arc::new(Mutex::new(checkpoint.clone())) }, checkpoint)
     }
 
-    /// Writes the checkpoints of `node`. Never returns.
+    /// Periodically saves the scrub checkpoint of `node`. Never returns.
     pub(crate) async fn keep(self, node: Node) {
         loop {
             self.write(node.scrub_checkpoint()).await;
@@ -47,7 +48,8 @@ impl ScrubCheckpointFile {
         }
     }
 
-    /// Writes a checkpoint unless the file has it. A failure is a warning: a node on a full disk must run.
+    /// Saves `checkpoint` unless it is unchanged. A failure is only logged, because a node must keep running on a full
+    /// disk.
     pub(crate) async fn write(&self, checkpoint: ScrubCheckpoint) {
         let Self { path, written } = self.clone();
         let write = move || {
@@ -65,5 +67,5 @@ impl ScrubCheckpointFile {
 
 const WRITE_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The size limit for the file: more than a checkpoint with full lists needs.
+/// The maximum number of bytes read from the checkpoint file. This exceeds the size of the largest checkpoint.
 const BYTES_MAX: u64 = 1 << 20;

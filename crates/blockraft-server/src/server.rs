@@ -24,7 +24,7 @@ pub struct Server {
     pub(crate) http_api: Option<SocketAddr>,
     pub(crate) http_gateway: Option<SocketAddr>,
     pub(crate) client_dir: Option<PathBuf>,
-    /// The supervisor stops the node when the last receiver is dropped.
+    /// Becomes `true` when the node has stopped. Dropping the last receiver asks the supervisor to stop the node.
     pub(crate) has_stopped: watch::Receiver<bool>,
     pub(crate) supervisor: JoinHandle<Result<(), ServerError>>,
 }
@@ -60,19 +60,19 @@ impl Server {
         self.address
     }
 
-    /// The address of Kubo's RPC, health checks and metrics, if the setting `http_api` names one.
+    /// The address that serves the Kubo RPC API, health checks and metrics, if the setting `http_api` specifies one.
     #[must_use]
     pub const fn http_api(&self) -> Option<SocketAddr> {
         self.http_api
     }
 
-    /// The address of the gateway, if the setting `http_gateway` names one.
+    /// The address of the HTTP gateway, if the setting `http_gateway` specifies one.
     #[must_use]
     pub const fn http_gateway(&self) -> Option<SocketAddr> {
         self.http_gateway
     }
 
-    /// The credentials directory for native clients, if one is beside the data directory.
+    /// The directory with credentials for native clients, if there is one next to the data directory.
     #[must_use]
     pub fn client_dir(&self) -> Option<&Path> {
         self.client_dir.as_deref()

@@ -1,7 +1,8 @@
-//! The settings of a node: the file `blockraft.toml`, variables and flags.
+//! The settings of a node, from the file `blockraft.toml`, environment variables and flags.
 //!
-//! Every setting has a default; a file may be empty or missing. A [`Report`] lists all settings. [`Settings`] has those
-//! of the node's configuration, and gets no new fields, since programs may name them all.
+//! Every setting has a default, so the file may be empty or missing. A [`Report`] lists all settings. [`Settings`]
+//! contains only those that go into `NodeConfig`. It never gets new fields, since applications may list all of its
+//! fields in a struct literal.
 
 mod forms;
 mod keys;

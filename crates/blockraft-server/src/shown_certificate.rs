@@ -17,10 +17,10 @@ use tracing::{info, warn};
 use crate::certificates::{CaDirectory, WARNING_DAYS, leads_back};
 use crate::data_dir::read_credentials;
 
-/// Reloads, renews and checks the certificate until the node ends.
+/// Reloads, renews and checks the certificate until the node stops.
 ///
-/// With the CA key in the directory `renew_from`, the node renews its certificate automatically, also when the
-/// authority was succeeded or its predecessor was dropped.
+/// With the CA key in the directory `renew_from`, the node renews its certificate automatically, including after a CA
+/// rotation adds a new CA or removes the old one.
 pub(crate) async fn keep(
     data_dir: PathBuf,
     renew_from: Option<PathBuf>,
@@ -30,7 +30,8 @@ pub(crate) async fn keep(
     let mut checked: Option<Instant> = None;
     let mut problem = String::new();
     loop {
-        // The clock may be set at any moment, so the interval is chosen anew each time.
+        // Choose the interval on every iteration, because a change of the system clock can make the certificate valid
+        // or invalid at any time.
         let interval = if shown.check_time().is_ok() { CHECK_INTERVAL } else { INVALID_CHECK_INTERVAL };
         if checked.is_none_or(|at| interval <= at.elapsed()) {
             checked = Some(Instant::now());
@@ -82,7 +83,7 @@ async fn renew_if_due(shown: &Credentials, renew_from: Option<PathBuf>, data_dir
     };
     match spawn_blocking(renewing).await {
         Ok(Ok(renewed)) => renewed.is_some(),
-        // The directory may be unavailable until a renewal is due.
+        // Don't warn: the CA directory is allowed to be unavailable while no renewal is needed.
         Ok(Err(_)) if !is_needed => false,
         Ok(Err(error)) => {
             warn!(error = &error as &dyn std::error::Error, "certificate_not_renewed");
@@ -93,10 +94,10 @@ async fn renew_if_due(shown: &Credentials, renew_from: Option<PathBuf>, data_dir
     }
 }
 
-/// Whether the certificate seems to have been issued by a clock that was ahead.
+/// Whether the certificate isn't valid yet because the issuing machine's clock seems to have been ahead.
 ///
-/// If the local clock is before the start of the CA's validity, that clock is wrong, and would replace a good
-/// certificate.
+/// Returns `false` if the CA certificate isn't valid yet either. In that case the local clock is wrong, and a renewal
+/// would replace a good certificate.
 pub(crate) fn is_from_the_future(shown: &Credentials) -> bool {
     matches!(shown.check_time(), Err(CredentialsError::Early))
         && shown.authority_validity().is_ok_and(|authority| authority.from <= SystemTime::now())

@@ -1,6 +1,6 @@
 //! Threads for HTTP, a bucket or a swarm, so that the work of a request never delays a heartbeat.
 //!
-//! A request may hash, decode or walk for a long time, and tokio doesn't interrupt a task.
+//! A request may spend a long time hashing, decoding or walking a DAG, and tokio doesn't preempt a running task.
 
 use std::io;
 use std::thread::{self, JoinHandle};
@@ -18,7 +18,7 @@ pub(crate) struct BackgroundRuntime {
     server: Option<ServerThread>,
 }
 
-/// The thread that polls a server's future. Dropping the value ends the future, and waits for the thread.
+/// The thread that polls a server's future. Dropping the value cancels the future, and joins the thread.
 #[derive(Debug)]
 struct ServerThread {
     stop: AbortHandle,
@@ -31,14 +31,16 @@ impl BackgroundRuntime {
         Ok(Self { handle: runtime.handle().clone(), runtime: Some(runtime), server: None })
     }
 
-    /// Runs an HTTP server's tasks on as many further threads as the current runtime has. The server itself gets one more
-    /// thread, so that it accepts connections and responds to health checks however busy its tasks are.
+    /// Starts a runtime for an HTTP server's tasks, with as many workers as the current runtime. The `server` future
+    /// runs on one additional thread, so that it accepts connections and responds to health checks even when all
+    /// workers are busy.
     pub(crate) fn run(server: impl Future<Output = ()> + Send + 'static) -> io::Result<Self> {
         let mut threads = Self::start("http", Handle::current().metrics().num_workers())?;
         let handle = threads.handle.clone();
         let (serving, stop) = abortable(server);
         let thread = thread::Builder::new().name("http-accept".to_owned()).spawn(move || {
-            // The server is dropped in the runtime's context, where its requests can still spawn their clean-up.
+            // Enter the runtime first, so that the server's requests can still spawn cleanup tasks when the server is
+            // dropped.
             let _context = handle.enter();
             let _aborted = handle.block_on(serving);
         })?;
@@ -56,7 +58,8 @@ impl BackgroundRuntime {
         let _ended = spawn_blocking(stop).await;
     }
 
-    /// The server ends first, because its timers would panic in a runtime that has shut down.
+    /// Stops the HTTP server, and then returns the runtime. The server must stop first, because its timers would panic
+    /// once the runtime has shut down.
     fn take_runtime(&mut self) -> Option<Runtime> {
         self.server = None;
         self.runtime.take()

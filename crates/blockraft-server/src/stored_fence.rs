@@ -1,4 +1,5 @@
-//! The files `fenced` and `undone-recoveries` of a data directory.
+//! Persists the removal fence, which keeps a node out of consensus once a voter has reported it as removed. It uses the
+//! files `fenced` and `undone-recoveries` in the data directory.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -14,7 +15,7 @@ use tokio::task::spawn_blocking;
 use crate::data_dir::DataDir;
 use crate::durable_file;
 
-/// The fence as the previous process left it.
+/// The state of the removal fence, as read from the data directory at startup.
 pub(crate) struct StoredBucketFence {
     /// The voter that reported the node as removed.
     pub(crate) by: Option<NodeId>,
@@ -32,7 +33,8 @@ impl StoredBucketFence {
         Ok(Self { by, path, write_failure_response })
     }
 
-    /// Raises the fence of a starting node if it is stored, and otherwise lets the node store it.
+    /// Restores the stored state into a starting node's `fence`, and installs the callbacks that save later changes to
+    /// disk.
     pub(crate) fn restore(&self, fence: &RemovalFence) {
         let path = self.path.clone();
         fence.restore(self.by, move |bytes| durable_file::replace(&path, bytes));
@@ -44,14 +46,14 @@ impl StoredBucketFence {
 /// Fences a running node because of `by`, which needn't be a voter, and stores the fence.
 pub(crate) async fn raise(node: &Node, by: NodeId) {
     let fence = Arc::clone(node.removal_fence());
-    // A restored fence applies regardless of who reported it. The writer that was installed at startup is kept, and any
-    // report calls it.
+    // Use `restore`, which raises the fence even if `by` isn't a voter. The no-op writer is ignored: the `report` below
+    // saves the fence with the writer that was installed at startup.
     fence.restore(Some(by), |_| Ok(()));
     let _repeated_by_the_node = spawn_blocking(move || fence.report(by)).await;
 }
 
-/// Records the recovery that caused the fence as undone, and deletes the fence, even a damaged one. Returns whether it
-/// existed.
+/// Records the recovery that caused the fence as undone, and deletes the `fenced` file, even if it is damaged. Returns
+/// whether the file existed.
 pub(crate) fn lift(directory: &DataDir) -> Result<bool, anyhow::Error> {
     let path = directory.path().join(fence_file::NAME);
     if let Ok(Some(by)) = fence_file::decode(fs::read(&path)) {

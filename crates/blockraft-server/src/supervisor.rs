@@ -1,4 +1,5 @@
-//! Runs the tasks around a node until a stop, a failure or the node's removal, and then closes everything.
+//! Runs a node's background tasks and services until shutdown, a failure or the node's removal, and then closes
+//! everything.
 
 use core::future::pending;
 use core::time::Duration;
@@ -32,7 +33,7 @@ use crate::swarm::RunningSwarm;
 use crate::tasks::BackgroundTasks;
 use crate::{address_file, durable_file, revoked_keys, rollback_verdict, shown_certificate};
 
-/// The owner of a running node.
+/// Owns a running node and its services, and shuts them down in order.
 pub(crate) struct Supervisor {
     assembled: AssembledNode,
     pub(crate) service: Service,
@@ -45,7 +46,7 @@ pub(crate) struct Supervisor {
 }
 
 impl Supervisor {
-    /// Starts the tasks that every server has.
+    /// Creates the supervisor, and starts the background tasks that every server runs.
     pub(crate) fn new(
         directory: Arc<DataDir>,
         assembled: AssembledNode,
@@ -110,27 +111,28 @@ impl Supervisor {
         self.tasks.spawn("native service", self.service.clone().run_with(clients, answerer));
     }
 
-    /// Looks for damage in the catalog now and after each `period`.
+    /// Starts a task that scans the catalog for damage now, and again after each `period`.
     pub(crate) fn scan_catalog(&mut self, period: Option<Duration>) {
         if let Some(period) = period.filter(|_| self.assembled.catalog_health.is_some()) {
             self.tasks.spawn("catalog scan", scan(Arc::clone(&self.assembled.table), period));
         }
     }
 
-    /// Serves until the receivers of `has_stopped` are gone, or the node has to stop. The stores close once the node
-    /// has stopped and the receivers are gone.
+    /// Serves until all receivers of `has_stopped` are dropped, or the node has to stop. Closes the stores once the
+    /// node has stopped and all receivers are dropped.
     pub(crate) async fn run(
         mut self,
         has_stopped: watch::Sender<bool>,
         shutdown_delay: Duration,
         drain_timeout: Duration,
     ) -> Result<(), ServerError> {
-        // The drain is part of serving, so a failure ends it at once.
+        // `serve` polls this future while it watches for failures, so a failure cuts the drain short.
         let drained = async {
             has_stopped.closed().await;
             self.assembled.node.announce_shutdown();
             if !shutdown_delay.is_zero() {
-                // Load balancers keep sending requests until they have seen `/ready` fail.
+                // Keep serving for a while, because load balancers keep sending requests until they have seen `/ready`
+                // fail.
                 info!(delay = ?shutdown_delay, "delaying_shutdown");
                 sleep(shutdown_delay).await;
             }
@@ -166,7 +168,8 @@ impl Supervisor {
         info!(timeout = ?time_max, "draining");
         let begun = Instant::now();
         self.http_drain.run(time_max).await;
-        // Native clients fail over between any two requests. They are served until now, in case no other member is up.
+        // Drain native clients last. They can fail over between any two requests, but are served as long as possible in
+        // case no other member is up.
         if !self.service.drain(time_max.saturating_sub(begun.elapsed()).max(LAST_RESPONSES_TIMEOUT)).await {
             warn!("native_requests_cut_off");
         }
@@ -211,7 +214,8 @@ impl Supervisor {
         }
     }
 
-    /// Closes the stores after their last user, and then unlocks the data directory. The wait has a timeout.
+    /// Waits until no other handle to the stores remains, closes them, and then unlocks the data directory. Stops
+    /// waiting after `CLOSE_TIMEOUT`.
     async fn close_stores(self) {
         let Self { assembled: AssembledNode { node, blocks, table, .. }, service, directory, .. } = self;
         drop((node, service));
@@ -219,7 +223,7 @@ impl Supervisor {
             while Arc::strong_count(&blocks) > 1 || Arc::strong_count(&table) > 1 {
                 sleep(USERS_LOOK_INTERVAL).await;
             }
-            // A store waits for its threads when dropped.
+            // Drop the stores on a blocking thread, because dropping a store waits for its threads to exit.
             spawn_blocking(move || drop((blocks, table, directory))).await
         });
         if timeout(CLOSE_TIMEOUT, closing).await.is_err() {
@@ -256,9 +260,9 @@ fn ended_by_others(node: NodeId, why: ExitReason) -> ServerError {
     }
 }
 
-/// Tells the transport the members of each configuration, and returns the index of the entry that removed this node.
+/// Passes each new membership to the transport. Returns the log index of the committed entry that removes this node.
 ///
-/// Returns `None` if the node stops before.
+/// Returns `None` if the node stops first.
 async fn follow_members(node: &Node, ourselves: NodeId, policy: &KnownMembers) -> Option<LogIndex> {
     let mut memberships = node.memberships();
     loop {
@@ -278,7 +282,7 @@ fn report(reason: StopReason) -> Result<(), ServerError> {
     }
 }
 
-/// How long a stopping node waits until the bucket has all writes.
+/// The maximum time that a stopping node waits for all writes to be saved to the bucket.
 const LAST_POINT_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How long a stopping node waits for the responses to pending requests.
@@ -297,7 +301,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a shutdown waits until the stores are closed.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How long a shutdown waits for the write of the scrub's position.
+/// The maximum time that a shutdown waits for the scrub checkpoint to be saved.
 const CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(5);
 
 const USERS_LOOK_INTERVAL: Duration = Duration::from_millis(20);

@@ -14,20 +14,20 @@ use crate::error::{ErrorKind, ResultErrorKindExt, ServerError};
 use crate::settings::swarm::SwarmSettings;
 use crate::side_threads::BackgroundRuntime;
 
-/// Settings that the opener has accepted.
+/// Swarm settings that the `SwarmOpener` has validated.
 pub(crate) struct ValidatedSwarmSettings {
     settings: SwarmSettings,
     opener: Arc<dyn SwarmOpener>,
 }
 
-/// An open swarm. The node holds the swarm only weakly.
+/// A running swarm and its threads. This value keeps the swarm alive, since the node has only a weak reference to it.
 pub(crate) struct RunningSwarm {
     swarm: Arc<dyn Swarm>,
     threads: BackgroundRuntime,
 }
 
 impl ValidatedSwarmSettings {
-    /// Checks the settings, without a file or a socket.
+    /// Validates the settings, without opening a file or a socket.
     pub(crate) fn new(settings: SwarmSettings, opener: Option<Arc<dyn SwarmOpener>>) -> Result<Self, anyhow::Error> {
         let opener = opener.context(NO_OPENER)?;
         opener.check(&settings.config(SWARM_DIR.into()))?;

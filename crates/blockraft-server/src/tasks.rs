@@ -1,4 +1,4 @@
-//! The background tasks of a server. A task that dies stops the node, and so the server.
+//! The background tasks of a server. If a task fails, the node stops, and the server with it.
 
 use blockraft_node::{Node, TaskFailureWatcher};
 use tokio::task::JoinSet;

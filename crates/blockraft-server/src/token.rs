@@ -1,8 +1,8 @@
 //! A token with which one new node joins a cluster.
 //!
 //! The token holds the node's identity, the cluster, and an expiry time. Its holder can act as the node, so the token
-//! is a file that only the owner can read. A token is used once: its id belongs forever to the directory formatted with
-//! the token.
+//! is a file that only the owner can read. A token is single-use: its node id belongs permanently to the data directory
+//! that was formatted with it.
 
 use core::time::Duration;
 use std::net::SocketAddr;
@@ -41,7 +41,7 @@ pub struct JoinToken {
     certificate: String,
     key: String,
     authority: String,
-    /// The cluster's first members.
+    /// The members with which the cluster was bootstrapped.
     #[serde(rename = "member")]
     members: Vec<MemberEntry>,
 }
@@ -81,7 +81,7 @@ impl JoinToken {
     /// The caller must make sure that the id is never given to another node.
     ///
     /// # Errors
-    /// The authority can't issue the certificate.
+    /// The CA can't issue the certificate.
     pub fn issue(
         authority: &Authority,
         bootstrap_record: &BootstrapRecord,
@@ -112,7 +112,7 @@ impl JoinToken {
     /// # Errors
     /// See [`JoinError`].
     pub fn read(path: &Path) -> Result<Self, JoinError> {
-        // The parser's own error may quote the key.
+        // Replace the parser's error, which may quote the private key.
         let advice = || serde::de::Error::custom("copy the whole token file from `blockraft members invite` again");
         let token: Self = toml::from_str(&read_secret(path)?).map_err(|_| JoinError::Malformed(Box::new(advice())))?;
         if token.format > FORMAT {

@@ -8,7 +8,7 @@ use libp2p::{Multiaddr, PeerId};
 use multibase::Base;
 use rustls::pki_types::ServerName;
 
-/// A peer, and perhaps an address that the transport supports.
+/// A peer id, with an optional address that the transport supports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct PeerAddress {
     pub(crate) peer: PeerId,
@@ -26,7 +26,7 @@ impl PeerAddress {
         Ok(Self { peer, address: short(address).and_then(|text| text.parse().ok()).filter(is_supported) })
     }
 
-    /// Like [`parse`](Self::parse), for an address that has to be dialled.
+    /// Like [`parse`](Self::parse), but fails unless the address uses a supported transport and so can be dialled.
     pub(crate) fn parse_dialable(text: &str) -> Result<Self, String> {
         let parsed = Self::parse(text)?;
         parsed.address.is_some().then_some(parsed).ok_or_else(|| unsupported(text))
@@ -40,7 +40,7 @@ impl fmt::Display for PeerAddress {
     }
 }
 
-/// Reads a peer id or an IPNS name: a multihash in base 58, or a CID with the codec of keys.
+/// Parses a peer id or an IPNS name: a multihash in base 58, or a CID with the `libp2p-key` codec.
 pub(crate) fn parse_id(text: &str) -> Option<PeerId> {
     short(text)?
         .parse()
@@ -48,7 +48,7 @@ pub(crate) fn parse_id(text: &str) -> Option<PeerId> {
         .or_else(|| PeerId::from_bytes(multibase::decode(text).ok()?.1.strip_prefix(&KEY_CID)?).ok())
 }
 
-/// The usual form of an IPNS name.
+/// Formats `id` as an IPNS name: a `libp2p-key` CID in base 36.
 pub(crate) fn ipns_name(id: PeerId) -> String {
     multibase::encode(Base::Base36Lower, [&KEY_CID[..], &id.to_bytes()].concat())
 }
@@ -64,12 +64,12 @@ pub(crate) fn parse_own(text: &str) -> Result<Multiaddr, String> {
     }
 }
 
-/// Reads `/dnsaddr/HOST` without an id, which stands for all peers that DNS lists there.
+/// Parses `/dnsaddr/HOST` without a peer id. Such an address stands for all peers in the host's DNS records.
 pub(crate) fn parse_list(text: &str) -> Option<Multiaddr> {
     parse_any(text).filter(is_list)
 }
 
-/// Whether the text is a valid peer address, but for an unsupported transport such as QUIC.
+/// Whether `text` is a well-formed peer address that uses an unsupported transport, such as QUIC.
 pub(crate) fn is_foreign(text: &str) -> bool {
     // A complete address has at least a host, a port and the id.
     let is_whole = parse_any(text).is_some_and(|address| address.iter().count() >= 3);
@@ -80,7 +80,7 @@ fn parse_any(text: &str) -> Option<Multiaddr> {
     short(text.trim().trim_end_matches('/'))?.parse().ok()
 }
 
-/// Decoding base 58 and base 36 takes quadratic time, so longer text is refused first.
+/// Returns `text` unless it is too long to decode. Decoding base 58 and base 36 takes quadratic time.
 fn short(text: &str) -> Option<&str> {
     (text.len() <= TEXT_BYTES_MAX).then_some(text)
 }
@@ -109,7 +109,7 @@ pub(crate) struct AddressParts {
 pub(crate) struct WebSocket {
     /// The value of the HTTP `Host` header.
     pub(crate) authority: String,
-    /// `None` without TLS.
+    /// The server name for the TLS handshake; `None` for a WebSocket without TLS.
     pub(crate) tls_name: Option<ServerName<'static>>,
 }
 
@@ -133,13 +133,14 @@ impl AddressParts {
             _ => return None,
         };
         let authority = if name.contains(':') { format!("[{name}]:{port}") } else { format!("{name}:{port}") };
-        // Unknown peers choose addresses, and must not be able to inject anything but a host name into a request.
+        // Accept only a valid host name and the path `/`, so that an address from an untrusted peer can't inject
+        // anything into the HTTP request.
         let name = ServerName::try_from(name).ok().filter(|_| path == "/")?;
         Some(Self { websocket: Some(WebSocket { authority, tls_name: has_tls.then_some(name) }), ..plain })
     }
 }
 
-/// The socket of exactly `/ip4|ip6/…/tcp/…[/p2p/…]`.
+/// Converts a multiaddress of exactly the form `/ip4|ip6/…/tcp/…[/p2p/…]` to a socket address.
 pub(crate) fn socket_of(address: &Multiaddr) -> Option<SocketAddr> {
     let (ip, port) = match &address.iter().collect::<Vec<_>>()[..] {
         [ip, Protocol::Tcp(port)] | [ip, Protocol::Tcp(port), Protocol::P2p(_)] => (ip.clone(), *port),
@@ -160,7 +161,8 @@ pub(crate) fn without_id(address: &Multiaddr) -> Multiaddr {
     address.iter().filter(|protocol| !matches!(protocol, Protocol::P2p(_))).collect()
 }
 
-/// Version 1, and the codec `libp2p-key`.
+/// The prefix of a CID for a peer id: version 1, and the codec `libp2p-key`.
 const KEY_CID: [u8; 2] = [1, 0x72];
-/// Enough for any peer id in base 2, and for an address with two host names.
+/// The maximum length of an address or peer id as text. It fits any peer id in base 2, and an address with two host
+/// names.
 const TEXT_BYTES_MAX: usize = 1_024;

@@ -1,7 +1,8 @@
-//! Announces shared pins in the DHT: checks the keys of a round, and hands them to sweeps in batches.
+//! Announces shared pins in the DHT. A round is one pass over all shared pins. The announcer checks that each block is
+//! still shared, and publishes the provider records in batches, each in one sweep across the keyspace.
 //!
 //! New roots don't wait for older roots or other blocks. While a batch of new roots runs, up to 8 of the newest waiting
-//! roots are announced beside it. Blocks that are neither files nor directories use at most half of
+//! roots are announced concurrently. Blocks that are neither files nor directories use at most half of
 //! `swarm_announce_blocks`. A key that is already in a batch is sent even if its pin is removed. The existing pins of
 //! an owner who gains the right to share are announced in the next round.
 
@@ -44,14 +45,16 @@ pub(crate) struct DhtAnnouncer {
     pub(crate) has_public_dht: bool,
 }
 
-/// The keys that were taken from the backlog, and aren't announced yet.
+/// The keys that have left the backlog but aren't announced yet, because they are being checked or published.
 #[derive(Default)]
 pub(crate) struct PendingAnnouncements {
-    /// These are spawned tasks, because unpolled futures would hold the read permits that the pin listing needs.
+    /// The running checks and sweeps. They are spawned tasks, because unpolled futures would hold read permits that the
+    /// pin listing needs.
     tasks: JoinSet<AnnounceOutcome>,
     checking: Vec<AnnounceBacklogKey>,
-    /// The first two queues are indexed by [`track_of`], so that new roots never wait for a sweep of other keys. Each
-    /// of the other queues takes one new root.
+    /// The queues of keys to publish. The first two are indexed by [`track_of`], so that new roots never wait for a
+    /// sweep of other keys. Each remaining queue publishes a single new root while the batch of new roots is still
+    /// running.
     pub(crate) tracks: [ProvideSweepQueue; 2 + OVERTAKING_MAX],
     /// What recent sweeps have learned about the DHT.
     keyspace: Arc<Mutex<KeyspaceMap>>,
@@ -63,10 +66,10 @@ pub(crate) struct PendingAnnouncements {
 
 #[derive(Default)]
 pub(crate) struct ProvideSweepQueue {
-    /// The checked keys, which form the next batch.
+    /// The keys that are confirmed to be shared, and form the next batch to publish.
     pub(crate) checked: Vec<AnnounceBacklogKey>,
     pub(crate) sweeping: Vec<AnnounceBacklogKey>,
-    /// How many keys of `sweeping` are left.
+    /// How many keys in `sweeping` haven't been announced yet.
     unswept: Arc<AtomicUsize>,
 }
 
@@ -91,7 +94,8 @@ impl DhtAnnouncer {
         }
     }
 
-    /// Reports or clears a failure to list the pins. A failed listing continues at the next tick.
+    /// Shows a failure to list the pins in the swarm's status, or clears it. A failed listing is retried at the next
+    /// tick.
     fn note_reading(&self, read: Result<(), ReadError>) {
         self.counters.note("reading pins", read.err().map(|error| format!("announcing: reading the pins: {error}")));
     }
@@ -106,7 +110,8 @@ impl DhtAnnouncer {
         Ok((AnnounceRound::begin(self.share.clone(), terms, saved.filter(|_| may_resume)).await?, addresses))
     }
 
-    /// The [terms](AnnounceRoundPosition::terms) of a round, and this node's addresses.
+    /// Returns the settings that a round depends on (its [terms](AnnounceRoundPosition::terms)), and this node's
+    /// external addresses.
     async fn terms(&self) -> (String, Vec<Multiaddr>) {
         let addresses = self.host.with(|driver| driver.swarm.external_addresses().cloned().collect::<Vec<_>>());
         let mut addresses = addresses.await.unwrap_or_default();
@@ -116,7 +121,8 @@ impl DhtAnnouncer {
         (format!("{terms:?}"), addresses)
     }
 
-    /// Returns when the round is over, or its terms have changed.
+    /// Runs an announcement round until it is over or the settings that it depends on change, and returns its final
+    /// position.
     async fn work_through(&self, mut round: AnnounceRound, addresses: Vec<Multiaddr>) -> AnnounceRoundPosition {
         let receipts = self.receipts(&round.position);
         let earlier = spawn_blocking(move || receipts.read()).await.unwrap_or_default();
@@ -132,7 +138,8 @@ impl DhtAnnouncer {
         let is_hidden = self.has_public_dht && !addresses.is_empty() && !is_public;
         self.counters.note("the addresses", is_hidden.then(|| NO_PUBLIC_ADDRESS.to_owned()));
         loop {
-            // The roots of older pins are announced before any non-root blocks.
+            // While older pins are still being listed, check only new roots, so that the roots of older pins are
+            // announced before any non-root blocks.
             let lists = may_list && round.needs_old();
             if resume <= Instant::now() && !addresses.is_empty() {
                 self.start_checks(&mut work, &mut round.backlog, |rank| !lists || rank == AnnouncePriority::NewRoot);
@@ -180,7 +187,8 @@ impl DhtAnnouncer {
         }
     }
 
-    /// The round's receipts file, sized for the non-root blocks plus one batch of each of the two main queues.
+    /// Returns the file that records which keys this round has announced. Its capacity is the budget for non-root
+    /// blocks, plus one batch for each of the two main queues.
     fn receipts(&self, position: &AnnounceRoundPosition) -> AnnounceReceipts {
         let config = &self.share.config;
         AnnounceReceipts::new(&config.folder, position.salt, config.announce_blocks.saturating_add(2 * BATCH_MAX))
@@ -275,7 +283,8 @@ impl DhtAnnouncer {
 }
 
 impl PendingAnnouncements {
-    /// Lets the newest roots overtake a running batch, which can take minutes in a large DHT.
+    /// Moves the newest waiting roots to queues of their own, so that they don't wait for the running batch, which can
+    /// take minutes in a large DHT.
     pub(crate) fn overtake(&mut self) {
         let [new_roots, _, singles @ ..] = &mut self.tracks;
         if !new_roots.sweeping.is_empty() {
@@ -333,10 +342,11 @@ fn track_of(rank: AnnouncePriority) -> usize {
     usize::from(rank != AnnouncePriority::NewRoot)
 }
 
-/// Peers refuse a record without an address.
+/// The problem reported if the node has no address to announce. Peers refuse a provider record without an address.
 const NO_ADDRESS: &str = "announcing needs an address that is public or in swarm_allow: set swarm_addresses";
 
-/// Only a warning, since a separate network may use the public DHT's protocol.
+/// The problem reported if the node has only private addresses. It announces anyway, since a separate network may use
+/// the public DHT's protocol id.
 const NO_PUBLIC_ADDRESS: &str = "announcing: peers of the public DHT can't reach this node at its private addresses: \
     put a public address in swarm_addresses, or set swarm_dht = \"lan\"";
 
@@ -348,12 +358,13 @@ const POLL_PERIOD: Duration = Duration::from_secs(1);
 
 const FAILURE_PAUSE: Duration = Duration::from_secs(3);
 
-/// How often the round's age is saved while nothing else changes.
+/// How often the announcement round's position is saved if only its age has changed.
 const SAVE_PERIOD: Duration = Duration::from_secs(600);
 
 const CHECKS_MAX: usize = 16;
 
 const OVERTAKING_MAX: usize = 8;
 
-/// The keys of a batch are spread over the key space, so each batch connects to most of the DHT.
+/// The maximum number of keys in a batch. It is large because the keys are spread over the keyspace, so each batch
+/// connects to most of the DHT.
 const BATCH_MAX: usize = 65_536;

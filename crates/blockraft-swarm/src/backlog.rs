@@ -1,4 +1,5 @@
-//! The keys of one round of announcements, with those most useful to readers first.
+//! The queue of keys that the current round of DHT announcements has yet to publish, with those most useful to readers
+//! first.
 
 use std::collections::{HashSet, VecDeque};
 use std::hash::{BuildHasher, RandomState};
@@ -12,7 +13,7 @@ pub(crate) struct AnnounceBacklog {
     /// Hashes of the non-root blocks that this round has queued.
     taken: HashSet<u64>,
     hasher: RandomState,
-    /// How many of those blocks have [`AnnouncePriority::Other`].
+    /// How many of the blocks in `taken` have [`AnnouncePriority::Other`].
     others: usize,
     budget: usize,
     pub(crate) left_out: u64,
@@ -22,7 +23,7 @@ pub(crate) struct AnnounceBacklog {
 pub(crate) struct AnnounceBacklogKey {
     pub(crate) dag_node: DagNodeId,
     pub(crate) rank: AnnouncePriority,
-    /// False for the root of a direct pin.
+    /// Whether to also announce the blocks that this block links to. False for the root of a direct pin.
     pub(crate) has_dag: bool,
     /// The pin through which the key was reached, if its root has [`AnnouncePriority::NewRoot`].
     pub(crate) new_pin: Option<PinId>,
@@ -32,7 +33,7 @@ pub(crate) struct AnnounceBacklogKey {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AnnouncePriority {
-    /// The root of a pin that is younger than the round.
+    /// The root of a pin that was created after the announcement round began.
     NewRoot,
     OldRoot,
     /// A file or a directory.
@@ -41,8 +42,8 @@ pub(crate) enum AnnouncePriority {
 }
 
 impl AnnounceBacklog {
-    /// `budget` limits the number of non-root blocks. Blocks that are neither files nor directories may use only half
-    /// of it, which leaves the rest for the files and directories of later pins.
+    /// Creates an empty backlog. `budget` limits the number of non-root blocks. Blocks that are neither files nor
+    /// directories may use only half of it, which leaves the rest for the files and directories of later pins.
     pub(crate) fn new(budget: usize) -> Self {
         let (queues, taken, hasher) = Default::default();
         Self { queues, taken, hasher, others: 0, budget, left_out: 0 }
@@ -77,7 +78,7 @@ impl AnnounceBacklog {
         self.queues.iter().flatten()
     }
 
-    /// Takes back a key whose announcement has failed.
+    /// Returns a key whose announcement failed to the front of its queue.
     pub(crate) fn put_back(&mut self, key: AnnounceBacklogKey) {
         self.queue(key.rank).push_front(key);
     }

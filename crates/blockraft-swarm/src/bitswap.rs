@@ -1,4 +1,4 @@
-//! Bitswap 1.2: wants and blocks, on streams that each go one way.
+//! The Bitswap 1.2 protocol, which exchanges wants and blocks over one-way streams.
 
 mod burst;
 pub(crate) mod connection_slots;

@@ -25,7 +25,7 @@ pub(crate) struct BlockSupplierCandidates {
 /// no other.
 #[derive(Debug)]
 pub(crate) struct ProviderFinder {
-    /// `None` for the DHT.
+    /// The delegated router to query; `None` for the DHT.
     pub(crate) router: Option<Arc<DelegatedRouter>>,
     /// Permits reserved for the first lookups of fetches, so that fetches that keep finding nothing can't take them
     /// all.

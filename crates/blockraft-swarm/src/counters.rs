@@ -18,7 +18,8 @@ impl SwarmCounters {
         change(&mut self.status.lock());
     }
 
-    /// Sets or clears the problem of a subject.
+    /// Sets the current problem of `subject`, or clears it with `None`. Logs a warning if the subject had no problem
+    /// before.
     pub(crate) fn note(&self, subject: &str, problem: Option<String>) {
         let mut problems = self.problems.lock();
         match problem {

@@ -1,13 +1,13 @@
 //! A client of the DHT: providers, peers and records.
 //!
-//! Some risks remain. A record that only a slow peer has may be missed when faster peers respond. A peer that invents a
+//! Known limitations: A record that only a slow peer has may be missed when faster peers respond. A peer that invents a
 //! few new peers in every response can delay each lookup once. Anyone who controls the 20 peers closest to a key can
 //! hide that key.
 //!
 //! If no peer responds, the node suspects its own connection: it keeps its routing table and queued keys, and penalises
 //! no peer. It connects to its closest peers every 10 s, or every 2 minutes with 20 or more live peers, because a
 //! restarted server forgets provider addresses and readers ask those peers. Without bootstrap peers, it joins through
-//! any DHT server in `swarm_peers` or added by hand.
+//! any DHT server in `swarm_peers` or connected manually.
 
 pub(crate) mod keyspace_map;
 pub(crate) mod lookup;
@@ -36,17 +36,18 @@ use crate::dht::space::{DhtContact, REPLICAS};
 use crate::host::SwarmHost;
 use crate::providers::Provider;
 
-/// No DHT peer has responded.
+/// The error for a lookup to which no DHT peer responded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct NoDhtResponse;
 
 impl SwarmHost {
-    /// The providers in each response of a lookup.
+    /// Looks up the providers of the block `name`, and yields the providers from each response as it arrives.
     pub(crate) fn providers(&self, name: Multihash) -> BoxStream<'static, Vec<Provider>> {
         self.responses(DhtMessage::new(GET_PROVIDERS, name.as_bytes()), |response| Some(response.providers))
     }
 
-    /// Dials a peer. The DHT is asked for other addresses if the given ones fail or stay silent.
+    /// Connects to a peer. If the given addresses fail or are slow to respond, also looks up other addresses in the
+    /// DHT.
     pub(crate) async fn reach(&self, peer: PeerId, addresses: Vec<Multiaddr>) -> Result<Arc<BitswapPeer>, String> {
         let has_address = !addresses.is_empty();
         let mut dials = FuturesUnordered::new();
@@ -78,7 +79,8 @@ impl SwarmHost {
         self.exchange.peer(peer).ok_or_else(|| failure.unwrap_or_else(|| "closed the connection".to_owned()))
     }
 
-    /// Offers a record to the closest peers. Their responses prove nothing: some silently keep a better record.
+    /// Sends a record to the peers closest to `key`. Their responses don't prove that it was stored, since some peers
+    /// silently keep a newer record.
     pub(crate) async fn put(&self, key: Vec<u8>, value: Vec<u8>) {
         let Some(closest) = self.look_up(DhtMessage::new(FIND_NODE, &key), Vec::new(), drop).await else { return };
         let request =
@@ -90,7 +92,7 @@ impl SwarmHost {
         self.gather(offer(closest.live)).await;
     }
 
-    /// The records under a key that pass `check`, from [`RECORDS_MAX`] peers at most.
+    /// Looks up the records stored under `key`, and returns those that pass `check`, up to [`RECORDS_MAX`].
     pub(crate) async fn get<T>(
         &self,
         key: Vec<u8>,
@@ -141,10 +143,10 @@ impl SwarmHost {
     }
 }
 
-/// The quorum of the IPNS specification.
+/// The number of valid records after which a lookup stops: the quorum from the IPNS specification.
 const RECORDS_MAX: usize = 16;
 
-/// The most responses buffered for a consumer. A lookup among honest peers has fewer.
+/// The maximum number of lookup responses buffered for a consumer. A lookup among honest peers produces fewer.
 const UNREAD_MAX: usize = 128;
 
 const REFRESH_PAUSE_MIN: Duration = Duration::from_millis(500);

@@ -6,7 +6,8 @@ use std::io;
 use libp2p::TransportError;
 use libp2p::swarm::DialError;
 
-/// Why a dial failed. If several addresses fail, the greatest variant is the most informative.
+/// Why a dial failed. The variants are ordered from least to most informative, and if several addresses fail, the most
+/// informative reason is reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum DialFailure {
     Unsupported,
@@ -45,7 +46,7 @@ impl DialFailure {
         }
     }
 
-    /// Each boxed transport wraps the error once more.
+    /// Classifies an I/O error. Unwraps nested errors recursively, since each boxed transport adds a wrapper.
     pub(crate) fn of_io(error: &io::Error) -> Self {
         let inner =
             error.get_ref().and_then(|inner| inner.downcast_ref().copied().or(inner.downcast_ref().map(Self::of_io)));

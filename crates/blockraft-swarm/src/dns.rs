@@ -20,12 +20,12 @@ use tracing::info;
 use crate::address::{AddressParts, PeerAddress, id_of, parse_list, without_id};
 use crate::dial_failure::DialFailure;
 
-/// Opens sockets only for look-ups.
+/// A DNS resolver. It opens no socket until the first lookup.
 #[derive(Clone, Debug)]
 pub(crate) struct DnsResolver(TokioResolver);
 
 impl DnsResolver {
-    /// Asks `server`, or the servers of the system.
+    /// Creates a resolver that queries `server`, or the system's DNS servers if that is `None`.
     pub(crate) fn new(server: Option<SocketAddr>) -> Result<Self, NetError> {
         let with = |servers| (ResolverConfig::from_parts(None, Vec::new(), servers), ResolverOpts::default());
         let (config, mut options) = match server {
@@ -61,7 +61,7 @@ impl DnsResolver {
         self.0.clear_lookup_cache(name, RecordType::TXT);
     }
 
-    /// The IP addresses behind a multiaddress, as the DNS responses arrive.
+    /// Resolves a multiaddress, and yields its IP addresses as the DNS responses arrive.
     pub(crate) fn routes(&self, address: &Multiaddr) -> BoxStream<'_, Result<(IpAddr, AddressParts), DialFailure>> {
         let found = self.entries(address).take(ENTRIES_MAX).map(move |(_, address)| async move {
             let Some(route) = AddressParts::of(&address) else { return vec![Err(DialFailure::Unsupported)] };
@@ -71,8 +71,8 @@ impl DnsResolver {
         found.buffer_unordered(LOOKUPS_MAX).flat_map(stream::iter).boxed()
     }
 
-    /// The peers that can be dialled under `/dnsaddr/HOST`, as the DNS responses arrive. Each has the list as its
-    /// address.
+    /// Yields the dialable peers that the `/dnsaddr/HOST` address `list` resolves to, as the DNS responses arrive. Each
+    /// peer's address is `list` itself.
     pub(crate) fn peers(&self, list: Multiaddr) -> BoxStream<'_, PeerAddress> {
         let mut seen = HashSet::new();
         let peers = self.entries(&list).filter_map(move |(peer, address)| {
@@ -82,7 +82,8 @@ impl DnsResolver {
         peers.take(PEERS_MAX).boxed()
     }
 
-    /// The address itself, or the entries of its nested lists.
+    /// Expands a `/dnsaddr` address recursively into the addresses that it lists. Any other address is yielded as it
+    /// is.
     fn entries(&self, address: &Multiaddr) -> BoxStream<'_, DnsaddrEntry> {
         let mut open = VecDeque::from([(id_of(address), without_id(address))]);
         let mut asked = HashSet::new();
@@ -125,14 +126,14 @@ impl DnsResolver {
     }
 }
 
-/// The address is empty if its transport isn't supported.
+/// A peer id and an address from a `dnsaddr` TXT record. The address is empty if its transport isn't supported.
 type DnsaddrEntry = (Option<PeerId>, Multiaddr);
 
-/// The most lists that are read for one address, and the most of its hosts that are looked up at once.
+/// The maximum number of `/dnsaddr` lookups for one address, and also of its concurrent host name lookups.
 const LOOKUPS_MAX: usize = 16;
 
-/// The most entries that are used for one peer.
+/// The maximum number of `/dnsaddr` entries that are used for one peer.
 const ENTRIES_MAX: usize = 64;
 
-/// The most peers that are used from one list.
+/// The maximum number of peers that are used from one `/dnsaddr` address.
 const PEERS_MAX: usize = 16;

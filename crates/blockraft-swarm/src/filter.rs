@@ -6,7 +6,7 @@ use ipnet::{IpNet, Ipv4Net, Ipv6Net};
 use libp2p::Multiaddr;
 use libp2p::multiaddr::Protocol;
 
-/// Public addresses, and the operator's ranges.
+/// Allows dials only to public addresses and to the ranges that the operator lists in `swarm_allow`.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct DialFilter {
     allowed: Vec<IpNet>,
@@ -22,7 +22,8 @@ impl DialFilter {
         Ok(Self { allowed: ranges.iter().map(parse).collect::<Result<_, _>>()? })
     }
 
-    /// Whether the host is allowed, or is a name, which is checked when it is dialled.
+    /// Whether `address` has an allowed IP address, or a host name. A host name is checked later, when it is resolved
+    /// for a dial.
     pub(crate) fn may_allow(&self, address: &Multiaddr) -> bool {
         match address.iter().next() {
             Some(Protocol::Ip4(ip)) => self.allows(ip.into()),
@@ -33,7 +34,7 @@ impl DialFilter {
 
     pub(crate) fn allows(&self, ip: IpAddr) -> bool {
         let ip = ip.to_canonical();
-        // A dial of the unspecified address reaches this machine.
+        // Always refuse the unspecified address, because dialling it reaches this machine.
         !ip.is_unspecified() && (is_public(ip) || self.allowed.iter().any(|range| range.contains(&ip)))
     }
 }
@@ -53,7 +54,7 @@ const fn v6(first: u16, second: u16, bits: u8) -> Ipv6Net {
     Ipv6Net::new_assert(Ipv6Addr::new(first, second, 0, 0, 0, 0, 0, 0), bits)
 }
 
-/// IANA's addresses for special purposes, with multicast and the reserved rest.
+/// The IPv4 ranges that aren't public: IANA's special-purpose ranges, multicast, and the reserved range above it.
 const SPECIAL_V4: [Ipv4Net; 14] = [
     v4(0, 0, 0, 8),
     v4(10, 0, 0, 8),
@@ -71,8 +72,9 @@ const SPECIAL_V4: [Ipv4Net; 14] = [
     v4(224, 0, 0, 3),
 ];
 
-/// Loopback, local, multicast and NAT64 addresses are outside this range.
+/// The global unicast IPv6 range. Loopback, local, multicast and NAT64 addresses are outside it.
 const GLOBAL_V6: Ipv6Net = v6(0x2000, 0, 3);
 
-/// Teredo and other protocols, 6to4, and two ranges for documentation. The tunnels can lead to private IPv4 addresses.
+/// The ranges within `GLOBAL_V6` that aren't treated as public: Teredo and other protocol assignments, 6to4, and two
+/// documentation ranges. Teredo and 6to4 tunnels can lead to private IPv4 addresses.
 const SPECIAL_V6: [Ipv6Net; 4] = [v6(0x2001, 0, 23), v6(0x2002, 0, 16), v6(0x2001, 0xdb8, 32), v6(0x3fff, 0, 20)];

@@ -42,23 +42,26 @@ pub(crate) struct GatewayPool {
     receive_budget: Arc<ReceiveBudget>,
     budget: Arc<Semaphore>,
     tasks: SwarmTasks,
-    /// The request slots of each configured gateway, and of each unknown server by scheme, host and port.
+    /// The request limits per server, for the configured gateways and for untrusted servers. The latter are keyed by
+    /// scheme, host and port.
     servers: Mutex<HashMap<String, Weak<GatewaySlots>>>,
-    /// The request slots of all unknown servers together.
+    /// The combined request limits of all servers that aren't in `swarm_gateways`.
     unknown_servers: GatewaySlots,
 }
 
-/// One fetch's use of one gateway.
+/// A gateway as a source of blocks for one fetch.
 #[derive(Debug)]
 pub(crate) struct GatewaySupplier {
     all: Arc<GatewayPool>,
     url: Url,
     named_by: UrlProvenance,
     server: Arc<GatewaySlots>,
-    /// This fetch's request slots, so that blocks which the gateway can't find delay no other fetch.
+    /// This fetch's own request limits, so that its requests for blocks that the gateway can't find don't delay other
+    /// fetches.
     own: GatewaySlots,
     liveness: SenderLiveness,
-    /// The last failure, which also fails the wants that are waiting for a slot.
+    /// The reason for the last failed block request. A change also fails the block requests that are waiting for a
+    /// slot.
     failure: watch::Sender<String>,
     ahead: Arc<CarReadAhead>,
     end: CancellationToken,
@@ -66,7 +69,8 @@ pub(crate) struct GatewaySupplier {
 
 #[derive(Debug)]
 struct GatewaySlots {
-    /// The slots for the first requests of fetches. A gateway may search long for a block that nobody has.
+    /// The slots for requests of fetches that haven't yet received a block from the gateway. They are separate because
+    /// a gateway may search for a long time for a block that nobody has.
     searches: GatewaySlotPool,
     /// The slots for the requests of fetches that have already received a block from the gateway.
     requests: GatewaySlotPool,
@@ -77,8 +81,8 @@ struct GatewaySlots {
 #[derive(Debug)]
 struct GatewaySlotPool {
     slots: Semaphore,
-    /// A request to an unknown server needs a pass too: either that server's single pass, or one from the pool of all
-    /// unknown servers. So a few unresponsive servers can't take all slots.
+    /// Additional permits for servers outside `swarm_gateways`. A request needs either its server's single permit, or
+    /// one from the pool that all such servers share. So a few unresponsive servers can't take all slots.
     passes: Semaphore,
 }
 
@@ -106,7 +110,7 @@ impl GatewayPool {
         &self.named
     }
 
-    /// A source for one fetch. `url` ends with a slash.
+    /// Creates a block source that reads from the gateway at `url`, for one fetch. `url` must end with a slash.
     pub(crate) fn open(self: &Arc<Self>, url: &Url) -> Arc<GatewaySupplier> {
         let (named_by, name, limits) = if self.named.contains(url) {
             (UrlProvenance::Operator, url.to_string(), OF_NAMED)
@@ -143,8 +147,8 @@ impl GatewaySupplier {
         self.ahead.get(cid, |file| self.begin(file), self.ask_alone(cid, wanted).boxed()).await
     }
 
-    /// Acquires the slots of the fetch, the server and all unknown servers, in that order, so that a waiting request
-    /// holds no slot that is shared more widely.
+    /// Acquires a request slot from each limit that applies: the fetch's, the server's, and the one shared by all
+    /// unconfigured servers. This order ensures that a waiting request never occupies a more widely shared slot.
     pub(crate) async fn admit(&self, wanted: WantType) -> Result<Vec<SemaphorePermit<'_>>, AcquireError> {
         let [own, server, unknown_servers] = [&self.own, &*self.server, &self.all.unknown_servers]
             .map(|slots| if wanted == WantType::Block { &slots.requests } else { &slots.searches });
@@ -197,7 +201,7 @@ impl GatewaySupplier {
         Ok(Some(ReceivedBlock { block, permit: Some(Arc::new(budget)) }))
     }
 
-    /// Begins to read a CAR file, if slots are free.
+    /// Starts downloading a CAR file in the background. Returns `false` if no download slot is free.
     fn begin(&self, file: Arc<CarDownload>) -> bool {
         let unknown_servers = (self.named_by == UrlProvenance::Untrusted).then_some(&self.all.unknown_servers);
         let slots = [&self.own, &*self.server].into_iter().chain(unknown_servers);
@@ -239,7 +243,7 @@ struct GatewayLimits {
     files: usize,
 }
 
-/// An error is the last item.
+/// Streams the response body in chunks. The stream ends after the first error.
 fn body(response: Response) -> BoxStream<'static, io::Result<Bytes>> {
     let next = |mut response: Response| async move {
         let part = response.chunk().await.map_err(|error| io::Error::other(reason(&error)))?;

@@ -35,17 +35,17 @@ use crate::dial_failure::reason;
 use crate::plan::ValidatedSwarmSettings;
 use crate::tasks::SwarmTasks;
 
-/// A handle to the task.
+/// A handle to the task that runs the libp2p swarm.
 #[derive(Clone, Debug)]
 pub(crate) struct SwarmHost {
     pub(crate) id: PeerId,
     pub(crate) exchange: Arc<BitswapExchange>,
     /// Limits the concurrent lookups of peer addresses.
     pub(crate) peer_lookups: Arc<Semaphore>,
-    /// Limits the DHT requests that continue although nobody waits for them.
+    /// Limits the number of DHT requests that keep running in the background after their caller has stopped waiting.
     pub(crate) unawaited: Arc<Semaphore>,
     pub(crate) table: Arc<Mutex<RoutingTable>>,
-    /// `None` without a DHT.
+    /// Opens DHT streams; `None` if the DHT is disabled.
     pub(crate) streams: Option<DhtStreams>,
     pub(crate) tasks: SwarmTasks,
     commands: mpsc::Sender<HostCommand>,
@@ -76,7 +76,8 @@ struct PendingDial {
 
 type DialWaiter = oneshot::Sender<Result<(), String>>;
 
-/// The limits come first, so that no other behaviour sees a refused connection.
+/// The swarm's libp2p behaviours. `limits` must be the first field, so that no other behaviour sees a refused
+/// connection.
 #[derive(NetworkBehaviour)]
 pub(crate) struct Behaviours {
     limits: connection_limits::Behaviour,
@@ -87,7 +88,7 @@ pub(crate) struct Behaviours {
 }
 
 impl SwarmHost {
-    /// Runs `act` in the task; `None` once the swarm has stopped.
+    /// Runs `act` on the swarm's event loop, and returns its result; `None` if the swarm has stopped.
     pub(crate) async fn with<T: Send + 'static>(
         &self,
         act: impl FnOnce(&mut SwarmEventLoop) -> T + Send + 'static,
@@ -97,7 +98,8 @@ impl SwarmHost {
         result.await.ok()
     }
 
-    /// The peer, dialled if necessary. The error is short, for a line of a fetch's report.
+    /// Returns the connected peer, dialling it first if necessary. The error is a short phrase for a fetch's failure
+    /// report.
     pub(crate) async fn dial(&self, peer: PeerId, addresses: Vec<Multiaddr>) -> Result<Arc<BitswapPeer>, String> {
         self.dial_for(DialPurpose::Blocks, peer, addresses).await
     }
@@ -160,7 +162,8 @@ impl SwarmEventLoop {
     pub(crate) async fn listen(&mut self) -> Result<(), String> {
         for address in self.plan.listen.clone() {
             let failed = |error: &dyn core::fmt::Display| format!("swarm_listen: listening at {address}: {error}");
-            // libp2p shares ports, so a second node on the port would silently get half of the connections.
+            // Check with a plain bind that the port is free. libp2p enables port reuse, so a second node on the same
+            // port would silently get half of the connections.
             if let Some(socket) = socket_of(&address).filter(|socket| socket.port() != 0) {
                 let twin = self.swarm.listeners().filter_map(socket_of).any(|own| own.port() == socket.port());
                 if !twin {
@@ -179,7 +182,7 @@ impl SwarmEventLoop {
                     }
                 }
             };
-            // A machine may have no address of this family yet.
+            // Ignore a timeout: the machine may not have an address of this IP version yet.
             let _none_yet = tokio::time::timeout(ADDRESS_TIMEOUT, first_address).await;
         }
         Ok(())
@@ -196,7 +199,8 @@ impl SwarmEventLoop {
         }
     }
 
-    /// Joins a running dial only if that has all the addresses, so that a silent address holds up no other.
+    /// Dials `peer`, and reports the result to `done`. Reuses a running dial only if it covers all of `addresses` or
+    /// the peer's dial limit is reached, so that an unresponsive address doesn't delay the others.
     fn dial(&mut self, purpose: DialPurpose, peer: PeerId, addresses: Vec<Multiaddr>, done: DialWaiter) {
         if purpose == DialPurpose::Blocks && self.swarm.network_info().num_peers() + self.dials.len() < BYPASS_BELOW {
             self.swarm.behaviour_mut().limits.bypass_peer_id(&peer);
@@ -228,7 +232,8 @@ impl SwarmEventLoop {
                 self.dialled(peer, connection_id, &Err(reason(&error)));
             }
             SwarmEvent::NewListenAddr { address, .. } => {
-                // Private addresses stay out of the DHT.
+                // Advertise a listen address only if it is public or in `swarm_allow`, so that other private addresses
+                // stay out of the DHT.
                 let is_allowed = socket_of(&address).is_some_and(|socket| self.plan.filter.allows(socket.ip()));
                 if is_allowed && self.plan.addresses.is_empty() {
                     self.swarm.add_external_address(address);
@@ -273,7 +278,7 @@ impl SwarmEventLoop {
         self.counters.change(|status| status.addresses = addresses);
     }
 
-    /// Disconnects surplus and stalled peers, and counts the routing table.
+    /// Disconnects surplus and stalled peers, and updates the count of DHT peers in the status.
     fn run_maintenance(&mut self) {
         let peers = self.swarm.behaviour().bitswap.0.peers();
         let dht = self.swarm.behaviour().dht.as_ref();
@@ -291,8 +296,9 @@ impl SwarmEventLoop {
     }
 }
 
-/// The dialled peers to disconnect so that new dials are possible, the longest idle first. A peer's stream of wants
-/// keeps its connection open, so otherwise the servers that a sweep has contacted would take all connection slots.
+/// Returns the outbound peers to disconnect so that new dials stay possible, the longest idle first. A peer's open
+/// stream of wants keeps its connection alive, so the DHT servers contacted for announcements would otherwise use up
+/// the connection limit.
 pub(crate) fn dialled_surplus(peers: &[Arc<BitswapPeer>], is_asked: impl Fn(PeerId) -> bool) -> Vec<PeerId> {
     let mut dialled: Vec<_> = peers.iter().filter(|peer| !peer.is_inbound).collect();
     let Some(excess) = dialled.len().checked_sub(DIALLED_KEPT_MAX) else { return Vec::new() };
@@ -315,14 +321,15 @@ const AGENT: &str = concat!("blockraft/", env!("CARGO_PKG_VERSION"));
 /// public DHT contacts thousands of peers.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// Well below the limit of outgoing connections.
+/// The number of outbound peers above which idle ones are disconnected. It is well below the limit on outgoing
+/// connections.
 const DIALLED_KEPT_MAX: usize = 640;
 
 const ADDRESS_TIMEOUT: Duration = Duration::from_secs(1);
 
 const MAINTENANCE_PERIOD: Duration = Duration::from_millis(500);
 
-/// Streams beyond this number wait in the muxer.
+/// The maximum number of inbound streams that negotiate their protocol at once. Further streams wait in the muxer.
 const NEGOTIATIONS_MAX: usize = 128;
 
 /// While there are fewer peers and dials than this, the dials of fetches bypass the connection limits, which the DHT
@@ -333,7 +340,8 @@ const PEER_LOOKUPS_MAX: usize = 32;
 
 const COMMANDS_MAX: usize = 256;
 
-/// The most concurrent dials of one peer. All may succeed, and a further connection would be refused.
+/// The maximum number of concurrent dials to one peer. It equals the connection limit per peer, since all of the dials
+/// may succeed.
 const DIALS_MAX: usize = 3;
 
 const UNAWAITED_MAX: usize = 1_024;

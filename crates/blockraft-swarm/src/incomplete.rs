@@ -1,4 +1,4 @@
-//! The shared pins that a round of announcements waits for, since they lack blocks.
+//! Tracks the shared pins that can't be announced in the DHT yet, because some of their blocks are still missing.
 
 use core::ops::Bound::{Excluded, Unbounded};
 use std::collections::BTreeSet;
@@ -13,7 +13,8 @@ pub(crate) struct IncompletePins {
 }
 
 impl IncompletePins {
-    /// Beyond [`PINS_MAX`], the oldest pin is left to the next round: its fetch has probably failed.
+    /// Adds a pin. Beyond [`PINS_MAX`], drops the oldest pin, whose fetch has probably failed; the next announcement
+    /// round picks it up again.
     pub(crate) fn insert(&mut self, pin: PinId) {
         self.pins.insert(pin);
         if self.pins.len() > PINS_MAX {
@@ -29,8 +30,8 @@ impl IncompletePins {
         self.pins.iter().copied()
     }
 
-    /// The pins to read in this check. The newest are read each time, so that failed pins don't delay them. The others
-    /// are read round-robin.
+    /// Returns the pins to check for completeness next. The newest pins are always included, so that old failed pins
+    /// don't delay them. The older ones are checked round-robin.
     pub(crate) fn next_look(&mut self) -> Vec<PinId> {
         let Some(&first_new) = self.pins.iter().rev().take(NEWEST).min() else { return Vec::new() };
         let rest = self.pins.range((self.after.map_or(Unbounded, Excluded), Unbounded)).copied();
@@ -42,11 +43,11 @@ impl IncompletePins {
     }
 }
 
-/// The most pins that are tracked. Each id takes 16 bytes.
+/// The maximum number of incomplete pins that are tracked. Each id takes 16 bytes.
 const PINS_MAX: usize = 1_000_000;
 
-/// The most pins per check. Each costs a read.
+/// The maximum number of pins per completeness check. Each costs one catalog read.
 const LOOK_MAX: usize = 2_048;
 
-/// The number of newest pins that every check reads: as many as a node fetches at once.
+/// How many of the newest pins every check includes. It matches the number of pins that a node fetches concurrently.
 const NEWEST: usize = 512;

@@ -74,8 +74,9 @@
 //! - Yamux is used directly, because libp2p's wrapper lets a connection's windows grow to 1 GiB.
 //! - With 128 handshakes in progress, a new connection evicts one. With a plain limit, idle sockets could lock out all
 //!   peers.
-//! - Private keys are never written to the log, because replicated data ends up in backups and buckets. Nor do they travel
-//!   between members, whose transport may be a custom one without encryption. The `admin` client carries them.
+//! - Private keys are never written to the log, because replicated data ends up in backups and buckets. Nor do they
+//!   travel between members, whose transport may be a custom one without encryption. Instead, a client with the `admin`
+//!   role copies them between members.
 
 mod address;
 mod announcer;

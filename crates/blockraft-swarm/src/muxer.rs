@@ -20,7 +20,7 @@ pub(crate) struct Yamux;
 
 pub(crate) struct YamuxMuxer<C> {
     connection: Connection<C>,
-    /// Inbound streams, until libp2p asks for a stream.
+    /// The inbound streams that libp2p hasn't accepted yet.
     inbound: VecDeque<Stream>,
 }
 
@@ -61,7 +61,8 @@ impl<C: AsyncRead + AsyncWrite + Unpin> YamuxMuxer<C> {
         Self { connection: Connection::new(socket, config, mode), inbound: VecDeque::new() }
     }
 
-    /// Moves all bytes of the connection: Yamux reads and writes only inside `poll_next_inbound`.
+    /// Drives the connection's I/O, and queues new inbound streams. Yamux reads and writes only inside
+    /// `poll_next_inbound`.
     fn drive(&mut self, context: &mut Context<'_>) -> Result<(), ConnectionError> {
         while let Poll::Ready(stream) = self.connection.poll_next_inbound(context) {
             let stream = stream.ok_or(ConnectionError::Closed)??;
@@ -78,7 +79,8 @@ impl<C: AsyncRead + AsyncWrite + Unpin> StreamMuxer for YamuxMuxer<C> {
     type Substream = Stream;
     type Error = ConnectionError;
 
-    /// The same task has called [`poll`](Self::poll) before, and so registered the waker.
+    /// Returns a queued inbound stream. It needn't register a waker, because the same task has already done so in
+    /// [`poll`](Self::poll).
     fn poll_inbound(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Result<Stream, ConnectionError>> {
         self.get_mut().inbound.pop_front().map_or(Poll::Pending, |stream| Poll::Ready(Ok(stream)))
     }
@@ -97,12 +99,12 @@ impl<C: AsyncRead + AsyncWrite + Unpin> StreamMuxer for YamuxMuxer<C> {
     }
 }
 
-/// The most streams per connection; one more closes the connection. Kubo opens a stream for each response, so the limit
-/// exceeds the blocks requested from a peer at once, plus the DHT's 32 streams.
+/// The maximum number of streams per connection; exceeding it closes the connection. Kubo opens a stream for each
+/// response, so the limit must exceed the number of blocks requested from a peer at once, plus the DHT's 32 streams.
 const STREAMS_MAX: usize = 256;
 
 /// How much the windows of all streams together may grow beyond their first 256 KiB.
 const GROWTH_BYTES_MAX: usize = 16 << 20;
 
-/// Frame and header fit into one message of Noise.
+/// The maximum payload size of a Yamux frame, chosen so that a frame and its header fit into one Noise message.
 const FRAME_BYTES: usize = 62 << 10;

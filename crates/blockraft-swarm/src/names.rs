@@ -1,4 +1,4 @@
-//! IPNS: keys, records, and the names that follow references.
+//! IPNS: key management, records, and names that publish the current target of a catalog reference.
 
 pub(crate) mod binding;
 pub(crate) mod key_claim;

@@ -1,4 +1,4 @@
-//! Configured peers, and the remembered peers of the DHT.
+//! Keeps the configured peers connected, and saves DHT peers for the next start.
 
 use core::sync::atomic::Ordering;
 use core::time::Duration;
@@ -33,8 +33,8 @@ pub(crate) async fn keep_connected(host: SwarmHost, counters: Arc<SwarmCounters>
     }
 }
 
-/// The file of remembered peers. The first line has the settings of the DHT, so that the peers of one DHT never lead
-/// into another.
+/// The file in which DHT peers are saved for the next start. Its first line records the DHT's settings, so that peers
+/// saved for one DHT are never used to join another.
 pub(crate) struct PeerCacheFile {
     path: PathBuf,
     heading: String,
@@ -62,7 +62,8 @@ impl PeerCacheFile {
             if !lines.is_empty() {
                 let path = self.path.clone();
                 let text = format!("{}\n{}\n", self.heading, lines.join("\n"));
-                // A torn file costs only the remembered peers.
+                // Write without syncing, and ignore errors: a torn file loses only the saved peers, and the bootstrap
+                // peers remain.
                 let _bootstrap_peers_remain = spawn_blocking(move || fs::write(path, text)).await;
             }
         }

@@ -11,7 +11,8 @@ use blockraft_input::text;
 use libp2p::pnet::{PnetConfig, PreSharedKey};
 use multibase::Base;
 
-/// Hides the library's type, whose `Display` prints the secret. `Debug` prints the fingerprint.
+/// The pre-shared key of a private network. It wraps libp2p's type, whose `Display` would print the secret. `Debug`
+/// prints only the fingerprint.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct NetworkKey(PreSharedKey);
 
@@ -27,7 +28,7 @@ impl NetworkKey {
         })
     }
 
-    /// The digest that Kubo prints at its start.
+    /// Returns the key's fingerprint, as Kubo prints it at startup.
     pub(crate) fn fingerprint(self) -> String {
         self.0.fingerprint().to_string()
     }
@@ -43,13 +44,13 @@ fn binary(bytes: &[u8]) -> Option<[u8; 32]> {
     lines.next().filter(|_| is_binary)?.first_chunk().copied()
 }
 
-/// Like Kubo, takes the first 32 bytes of a longer key.
+/// Parses a `swarm.key` in base 16 or base 64. Like Kubo, uses only the first 32 bytes of a longer key.
 fn encoded(bytes: &[u8]) -> Option<[u8; 32]> {
     let text: String = text::read(bytes, FILE_BYTES_MAX).ok()?.split_whitespace().collect();
     let rest = text.strip_prefix(HEADING)?;
     let key = match rest.strip_prefix("/base16/") {
         Some(digits) => Base::Base16Lower.decode(digits.get(..64)?.to_ascii_lowercase()),
-        // 43 digits hold the key, and one more completes their group.
+        // The 32 key bytes take 43 base 64 digits; append one more to complete the last group of four.
         None => Base::Base64.decode(format!("{}A", rest.strip_prefix("/base64/")?.get(..43)?)),
     };
     key.ok()?.first_chunk().copied()

@@ -35,9 +35,10 @@ use crate::transport::filtered;
 use crate::transport::layers::ConnectionLayers;
 use crate::web::WebClient;
 
-/// Opens swarms that speak libp2p over TCP, and dial WebSocket too.
+/// Opens libp2p swarms, which listen on TCP and dial both TCP and WebSocket addresses.
 ///
-/// Once a swarm needs HTTP, ring becomes the process's default provider of rustls, unless there is a default already.
+/// When a swarm first needs HTTP, it installs ring as the process's default rustls crypto provider, unless a default is
+/// already set.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Libp2p;
 

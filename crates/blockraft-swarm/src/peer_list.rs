@@ -42,7 +42,8 @@ impl PeerList {
         Err(format!("{}: {reason}", self.address))
     }
 
-    /// Runs `keep` for each peer but `own`, and begins again with a fresh list after each [`PERIOD`].
+    /// Runs `keep` concurrently for each listed peer except `own`. After each [`PERIOD`], cancels those calls, resolves
+    /// the list again, and starts over.
     pub(crate) async fn follow<F: Future<Output = ()>>(
         self,
         own: PeerId,

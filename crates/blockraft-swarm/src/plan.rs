@@ -18,17 +18,17 @@ pub(crate) struct ValidatedSwarmSettings {
     pub(crate) gateway_addresses: Vec<Multiaddr>,
     pub(crate) peers: Vec<PeerAddress>,
     pub(crate) bootstrap: Vec<PeerAddress>,
-    /// The items `/dnsaddr/HOST` without an id of both settings.
+    /// The `/dnsaddr/HOST` items without a peer id in `swarm_peers`. `bootstrap_lists` has those in `swarm_bootstrap`.
     pub(crate) peer_lists: Vec<Multiaddr>,
     pub(crate) bootstrap_lists: Vec<Multiaddr>,
-    /// The items of other transports, with their setting.
+    /// The peer addresses that are ignored because their transport isn't supported, each with the name of its setting.
     pub(crate) skipped: Vec<(&'static str, String)>,
-    /// `None` in the public network.
+    /// The pre-shared key of a private network; `None` in the public network.
     pub(crate) key: Option<NetworkKey>,
-    /// `None` without a DHT.
+    /// The DHT's protocol id; `None` if the DHT is disabled.
     pub(crate) dht: Option<StreamProtocol>,
     pub(crate) gateways: Vec<Url>,
-    /// Each ends in a slash, before `routing/v1`.
+    /// The base URLs of the delegated routers. Each ends in a slash, to which `routing/v1` is appended.
     pub(crate) routers: Vec<Url>,
     pub(crate) ask_connected: bool,
 }
@@ -85,7 +85,7 @@ impl ValidatedSwarmSettings {
     }
 }
 
-/// The items of a setting that names peers.
+/// The parsed items of `swarm_peers` or `swarm_bootstrap`.
 struct ConfiguredPeers {
     peers: Vec<PeerAddress>,
     lists: Vec<Multiaddr>,
@@ -154,7 +154,7 @@ fn protocol(text: &str) -> Result<StreamProtocol, String> {
     })
 }
 
-/// The URL of a server, which may be written with its `route`.
+/// Parses a server's base URL. Removes a trailing `route`, such as `/routing/v1`, and adds a final slash.
 fn base_url(text: &str, route: &str) -> Result<Url, String> {
     let is_plain = |url: &Url| matches!(url.scheme(), "http" | "https") && url.query().or(url.fragment()).is_none();
     let base = text.trim().trim_end_matches('/');

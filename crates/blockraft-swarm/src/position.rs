@@ -1,4 +1,4 @@
-//! How far a round of announcements has come, and the file that keeps it across restarts.
+//! The progress of a round of DHT announcements, and the file that saves it across restarts.
 //!
 //! A round starts every 22 hours, but not before the previous one has sent all roots. After a restart, a member
 //! announces the remaining roots, and the pins completed in the meantime. A new round starts immediately in these
@@ -21,19 +21,21 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct AnnounceRoundPosition {
-    /// Everything that the provider records depend on, apart from the pins.
+    /// The peer id, addresses and settings that the provider records depend on, as text. If they change, a new round
+    /// starts.
     pub(crate) terms: String,
-    /// Distinguishes the receipts of this round from those of others.
+    /// A random value that distinguishes this round's entries in the receipts file from those of other rounds.
     pub(crate) salt: u64,
-    /// The wall clock, since 1970.
+    /// The wall-clock time at which `age` was last updated, since 1970.
     pub(crate) clock: Duration,
-    /// The round's age at that time.
+    /// The round's age at the time `clock`.
     pub(crate) age: Duration,
     pub(crate) stage: AnnounceRoundStage,
-    /// The newest pins that the round has seen, sorted. The position is valid up to the last of them that the catalog
-    /// still has.
+    /// The newest pins that the round has seen, sorted by id. After a restart, the saved progress applies only up to
+    /// the newest of them that is still in the catalog.
     pub(crate) landmarks: Vec<PinFingerprint>,
-    /// The pins that are exempt from `stage`, sorted. With [`WAITING_MAX`] of them, all later pins are too.
+    /// The pins that still need announcing regardless of `stage`, sorted. If the list has [`WAITING_MAX`] entries, all
+    /// later pins need it too.
     pub(crate) waiting: Vec<PinId>,
 }
 
@@ -41,9 +43,9 @@ pub(crate) struct AnnounceRoundPosition {
 pub(crate) enum AnnounceRoundStage {
     #[default]
     Begin,
-    /// The roots before this one are announced.
+    /// All roots that sort before this multihash have been announced.
     Root(Multihash),
-    /// All roots are announced.
+    /// All roots have been announced, but non-root blocks remain.
     Blocks,
     Done,
 }
@@ -65,7 +67,7 @@ impl AnnounceRoundPosition {
         Some(Self { clock, age, ..saved }).filter(|position| position.terms == terms && !position.is_over())
     }
 
-    /// Doesn't sync: the loss of the file only repeats work.
+    /// Saves the position to `path`. The file isn't synced, since losing it only repeats announcements.
     pub(crate) fn write(&self, path: &Path) -> io::Result<()> {
         let draft = path.with_extension("new");
         fs::write(&draft, serde_json::to_vec(self)?)?;
@@ -79,7 +81,8 @@ impl AnnounceRoundPosition {
         self.clock = clock;
     }
 
-    /// A round doesn't end before the last root. Otherwise the same roots would always be left out.
+    /// Whether the round has lasted for `ROUND_TIME` and has announced all roots. Ending it earlier would leave out the
+    /// same roots in every round.
     pub(crate) fn is_over(&self) -> bool {
         self.age >= ROUND_TIME && self.stage >= AnnounceRoundStage::Blocks
     }
@@ -93,7 +96,7 @@ impl AnnounceRoundPosition {
         }
     }
 
-    /// The newest pin that the position covers.
+    /// Returns the newest pin to which the saved progress applies.
     pub(crate) fn newest(&self) -> Option<PinId> {
         let last = self.landmarks.last()?.id;
         Some(self.waiting.get(WAITING_MAX - 1).map_or(last, |cut| last.min(*cut)))
@@ -117,5 +120,6 @@ pub(crate) const WAITING_MAX: usize = 1_024;
 
 const FINGERPRINTS_MAX: usize = 16;
 
-/// Records last 48 hours, so each key is renewed in time, wherever in a round it is announced.
+/// The time after which a new announcement round starts. Provider records last 48 hours, so each key is renewed in
+/// time, wherever in a round it is announced.
 const ROUND_TIME: Duration = Duration::from_secs(22 * 3_600);

@@ -1,4 +1,4 @@
-//! The providers that routers and the DHT name, and how many of them one lookup uses.
+//! The providers that routers and the DHT return, and the limits on how many of them one lookup uses.
 //!
 //! A lookup uses up to 32 providers with a supported and allowed address. It also takes up to 16 without one, and looks
 //! up their addresses.
@@ -13,7 +13,7 @@ use crate::web_address::ip_of;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Provider {
-    /// With the addresses of supported transports, if any.
+    /// A libp2p peer, with those of its addresses that use a supported transport, if any.
     Peer(PeerId, Vec<Multiaddr>),
     Http(Url),
 }
@@ -26,7 +26,8 @@ pub(crate) struct ProviderSelection {
 }
 
 impl Provider {
-    /// The providers in one record. A peer that lists only HTTP addresses isn't looked up for others.
+    /// Returns the providers that one provider record describes. A peer that lists only HTTP addresses yields only HTTP
+    /// providers, so its libp2p addresses aren't looked up.
     pub(crate) fn all(peer: Option<PeerId>, addresses: Vec<Multiaddr>, urls: impl Iterator<Item = Url>) -> Vec<Self> {
         let mut providers: Vec<_> = urls.take(URLS_MAX).map(Self::Http).collect();
         if providers.is_empty() || !addresses.is_empty() {
@@ -44,7 +45,8 @@ impl Provider {
 }
 
 impl ProviderSelection {
-    /// A provider that was admitted is admitted again, since it may come with new addresses.
+    /// Returns whether the lookup may use `provider`, and counts it against its limit. A known provider is always
+    /// accepted again, since it may have new addresses.
     pub(crate) fn admit(&mut self, provider: &Provider, filter: &DialFilter) -> bool {
         let (taken, limit) = if provider.is_dialable(filter) {
             (&mut self.dialable, DIALABLE_MAX)
@@ -69,7 +71,8 @@ impl ProviderSelection {
 
 const DIALABLE_MAX: usize = 32;
 
-/// The most providers without a usable address. Each costs a lookup of its addresses.
+/// The maximum number of providers without a usable address that one lookup uses. Each needs a further lookup for its
+/// addresses.
 const OTHERS_MAX: usize = 16;
 
 const URLS_MAX: usize = 4;

@@ -1,4 +1,4 @@
-//! The blocks that one fetch gets from the CAR files of one gateway.
+//! Reads ahead for one fetch by downloading CAR files from one gateway.
 //!
 //! When the fetch wants a child of a block that was fetched on its own, the download of that block's CAR file begins. A
 //! block in the file is accepted only if a verified block links to it, and is passed on only when the fetch wants it.
@@ -27,11 +27,11 @@ use crate::bitswap::wants::ReceivedBlock;
 
 #[derive(Debug)]
 pub(crate) struct CarReadAhead {
-    /// The file of each linked block that the fetch has yet to get.
+    /// For each linked block that the fetch hasn't received yet, the CAR download that should contain it.
     expected: Mutex<HashMap<BlockFingerprint, Arc<CarDownload>>>,
     keys: RandomState,
-    /// How many more unneeded bytes the files may deliver, such as blocks that are already stored or that came from
-    /// other sources.
+    /// How many more unneeded bytes the CAR downloads may deliver before no new ones are started, such as blocks that
+    /// are already stored or that came from other sources.
     credit: AtomicI64,
     budget: Arc<Semaphore>,
 }
@@ -49,10 +49,10 @@ pub(crate) struct CarDownload {
 #[derive(Debug, Default)]
 struct DownloadState {
     has_begun: bool,
-    /// The last progress, while the file is being read.
+    /// When the download last made progress; `None` unless it is running.
     moved: Option<Instant>,
     wants: HashMap<BlockFingerprint, oneshot::Sender<ReceivedBlock>>,
-    /// The blocks that came before their wants, and their [weight].
+    /// The blocks that arrived before the fetch wanted them. `early_bytes` is their total [weight].
     early: HashMap<BlockFingerprint, Block>,
     early_bytes: usize,
 }
@@ -62,7 +62,8 @@ impl CarReadAhead {
         Self { expected: Mutex::default(), keys: RandomState::new(), credit: AtomicI64::new(FIRST_CREDIT), budget }
     }
 
-    /// Gets a block from a file, or from `alone`. `begin` says whether it has spawned [`read`](Self::read) for a file.
+    /// Gets a block from a CAR download, or else by awaiting `alone`, which requests the single block. `begin` tries to
+    /// spawn [`read`](Self::read) for a download, and returns whether it did.
     pub(crate) async fn get<E>(
         &self,
         cid: &Cid,
@@ -92,7 +93,8 @@ impl CarReadAhead {
         received
     }
 
-    /// Reads a file until its end or first error, and keeps its blocks as long as the fetch keeps taking some.
+    /// Reads a CAR file until its end or the first error. Then keeps the buffered blocks for as long as the fetch
+    /// continues to take them.
     pub(crate) async fn read(&self, file: &Arc<CarDownload>, body: impl Stream<Item = Bytes> + Unpin) {
         let mut blocks = 0;
         self.decode(file, body, &mut blocks).await;
@@ -125,7 +127,7 @@ impl CarReadAhead {
                 if !is_expected || file.state.lock().early.contains_key(&key) {
                     continue;
                 }
-                // A slice would keep the whole part in memory.
+                // Copy the block's bytes, because a slice would keep the whole HTTP chunk in memory.
                 let block = Block::for_cid(&cid, bytes.to_vec()).ok()?;
                 (in_vain, *blocks) = (in_vain.saturating_sub(weight(&block)), *blocks + 1);
                 self.expect_links(&cid, &block, file);
@@ -144,7 +146,8 @@ impl CarReadAhead {
         let mut expected = self.expected.lock();
         for key in links.iter().flatten().take(EXPECTED_MAX / 2).map(|link| self.key(link)) {
             if expected.len() >= EXPECTED_MAX {
-                // Links to blocks that the fetch never wants pile up.
+                // Shrink the map to at most half of its limit, since links to blocks that the fetch never wants would
+                // otherwise pile up.
                 let mut quota = 0..EXPECTED_MAX / 2;
                 expected.retain(|key, of| (Arc::ptr_eq(of, file) || of.brings(*key)) && quota.next().is_some());
             }
@@ -159,7 +162,8 @@ impl CarReadAhead {
         ReceivedBlock { block, permit: budget.ok().map(Arc::new) }
     }
 
-    /// Adds a wanted block to the credit: its own size, plus half as much for unneeded bytes.
+    /// Increases `credit` for a block that the fetch wanted: by the block's size, plus half as much as an allowance for
+    /// unneeded bytes.
     fn credited(&self, received: ReceivedBlock) -> ReceivedBlock {
         self.credit.fetch_add(weight(&received.block) as i64 * 3 / 2, Ordering::Relaxed);
         received
@@ -210,7 +214,8 @@ impl CarDownload {
         state.moved.is_some() || state.early.contains_key(&key)
     }
 
-    /// Resolves when waiting for the file is of no use: it isn't being read, is silent, or is full of blocks without a want.
+    /// Resolves when waiting for the CAR download is pointless: it isn't running, has stalled, or its buffer is full of
+    /// blocks that aren't wanted yet.
     async fn stalled(&self) {
         let flows = || {
             let state = self.state.lock();
@@ -225,7 +230,7 @@ impl CarDownload {
         }
     }
 
-    /// `None` if the fetch has stopped taking blocks.
+    /// Waits until fewer than `bytes` are buffered. Returns `None` if the fetch has stopped taking blocks.
     async fn drained_below(&self, bytes: usize) -> Option<()> {
         while bytes <= self.state.lock().early_bytes {
             timeout(IDLE_TIME_MAX, self.taken.notified()).await.ok()?;
@@ -239,17 +244,19 @@ fn weight(block: &Block) -> usize {
     block.bytes().len() + 128
 }
 
-/// A longer block ends the file.
+/// The maximum size of a block in a CAR file. A larger block aborts the download.
 const BLOCK_BYTES_MAX: usize = 1 << 20;
 
 const EARLY_BYTES_MAX: usize = 1 << 20;
 
-/// The most bytes of one file that may be outside expected blocks. These include the root and an incomplete block.
+/// The maximum number of bytes in one CAR download that don't belong to expected blocks. The root block and a partially
+/// received block count towards it.
 const WASTED_BYTES_MAX: usize = 2 << 20;
 
 const FIRST_CREDIT: i64 = 4 << 20;
 
-/// This many files without any block use up the initial credit. Some gateways serve no CAR files.
+/// The number of CAR downloads without a single block that use up `FIRST_CREDIT`. This stops the attempts at gateways
+/// that don't serve CAR files.
 const FAILURES_MAX: i64 = 4;
 
 const EXPECTED_MAX: usize = 50_000;

@@ -1,4 +1,5 @@
-//! The keys that a round has announced last. A restart skips them, although the position hasn't passed them.
+//! Records the keys that the current round has most recently announced in the DHT. After a restart, they are skipped
+//! even though the round's saved position is still before them.
 //!
 //! Keys from the last second before a restart, and up to 8,192 in flight per batch, are sent again.
 
@@ -9,12 +10,14 @@ use std::path::{Path, PathBuf};
 
 use crate::dht::space::KeyspacePoint;
 
-/// A file of points, each XORed with the salt of its round. So an old or damaged entry matches no key, and nothing is synced.
+/// A file with the keyspace points of announced keys, each XORed with its round's salt. An old or damaged entry
+/// therefore matches no key, so the file needn't be synced.
 #[derive(Clone)]
 pub(crate) struct AnnounceReceipts {
     path: PathBuf,
     salt: u64,
-    /// The file grows to twice this length, and then loses its older half.
+    /// The number of bytes retained when the file is trimmed. The file grows to twice this size, and then loses its
+    /// older half.
     kept_bytes: usize,
 }
 
@@ -28,7 +31,7 @@ impl AnnounceReceipts {
         bytes.as_chunks().0.iter().map(|entry| u64::from_be_bytes(*entry) ^ self.salt).collect()
     }
 
-    /// Overwrites a torn entry at the end.
+    /// Appends `points` to the file, overwriting a partially written last entry if there is one.
     pub(crate) fn append(&self, points: &[KeyspacePoint]) -> io::Result<()> {
         let mut file = File::options().create(true).truncate(false).write(true).open(&self.path)?;
         let length = file.metadata()?.len();

@@ -1,4 +1,5 @@
-//! The pins of one round of announcements. A round pages through the older pins, and follows new ones.
+//! Collects the pins for one round of DHT announcements: pages through the existing pins, and picks up new ones as they
+//! are created.
 
 use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
@@ -18,19 +19,19 @@ pub(crate) struct AnnounceRound {
     pub(crate) position: AnnounceRoundPosition,
     /// The stage that was reached before a restart.
     resumed: AnnounceRoundStage,
-    /// Where the listing of the older pins continues; `None` after the end.
+    /// The cursor for listing the pins that existed when the round began; `None` once the listing is complete.
     listing: Option<Option<Multihash>>,
     /// The approximate number of shared roots that the listing has yet to reach.
     pub(crate) unlisted: u64,
-    /// The newest pin that the listing takes.
+    /// The newest pin that the listing of existing pins includes. Later pins are treated as new.
     newest_old: Option<PinId>,
-    /// The newest pin that was looked at.
+    /// The newest pin seen so far, after which the search for new pins continues.
     newest: Option<PinId>,
     incomplete: IncompletePins,
 }
 
 impl AnnounceRound {
-    /// Resumes at a saved position if it matches the catalog, and counts the shared pins.
+    /// Starts a round, resuming from the `saved` position if it matches the catalog, and counts the shared pins.
     pub(crate) async fn begin(
         share: BlockSharingPolicy,
         terms: String,
@@ -116,7 +117,8 @@ impl AnnounceRound {
         Ok(())
     }
 
-    /// Moves the position up to the keys that wait in the backlog or are `under_way`.
+    /// Advances the round's position as far as possible without passing a key that is still in the backlog or in
+    /// `under_way`.
     pub(crate) fn advance<'a>(&'a mut self, under_way: impl Iterator<Item = &'a AnnounceBacklogKey>) {
         let mut stage = self.listing.map_or(AnnounceRoundStage::Done, |after| {
             after.map_or(AnnounceRoundStage::Begin, AnnounceRoundStage::Root)
@@ -135,7 +137,8 @@ impl AnnounceRound {
         self.position.waiting = waiting.into_iter().take(WAITING_MAX).collect();
     }
 
-    /// Takes a shared pin. An identity CID has no key, and a pin without an id may be of any age.
+    /// Queues a shared pin's root, or tracks the pin until it is complete. An identity CID has nothing to announce. A
+    /// pin without an id may be of any age, so it never counts as already announced.
     fn take(&mut self, pin: &PinInfo, rank: AnnouncePriority) {
         if !pin.is_complete {
             if let Some(id) = pin.id {

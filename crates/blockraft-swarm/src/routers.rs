@@ -44,7 +44,7 @@ impl DelegatedRouter {
         name_of(&self.url)
     }
 
-    /// The providers of a block, as they arrive. An error is the last item.
+    /// Yields the providers of a block as they arrive. The stream ends after the first error.
     pub(crate) fn providers(&self, cid: &Cid) -> BoxStream<'_, Result<Provider, String>> {
         let records = self.records(format!("providers/{cid}?filter-protocols=unknown,{BITSWAP},{GATEWAY}"));
         let providers = records.map_ok(|record| stream::iter(record.providers()).map(Ok));
@@ -65,7 +65,7 @@ impl DelegatedRouter {
     /// The bytes of an IPNS record, unverified.
     pub(crate) async fn get_record(&self, name: PeerId) -> Result<Option<Vec<u8>>, String> {
         let mut response = self.request(&self.names, &format!("ipns/{}", ipns_name(name)), IPNS, None).await?;
-        // Without a record, newer servers respond with status 200 and a text.
+        // Check the content type too: if they have no record, newer servers respond with status 200 and a text body.
         let keeps_none = response.response.status() == StatusCode::NOT_IMPLEMENTED;
         if keeps_none || !(response.is_found()? && has_media(&response.response, IPNS)) {
             return Ok(None);
@@ -74,7 +74,7 @@ impl DelegatedRouter {
         Ok(Some(response.unread.to_vec()))
     }
 
-    /// False if the router takes no records.
+    /// Sends an IPNS record to the router. Returns `false` if the router doesn't accept records.
     pub(crate) async fn put_record(&self, name: PeerId, record: Vec<u8>) -> Result<bool, String> {
         let response = self.request(&self.names, &format!("ipns/{}", ipns_name(name)), IPNS, Some(&record)).await?;
         match response.response.status().as_u16() {
@@ -117,7 +117,7 @@ impl DelegatedRouter {
     }
 }
 
-/// A body with limits of time and length.
+/// A router's HTTP response, whose body is read with a deadline and a size limit.
 struct RouterResponse<'a> {
     response: Response,
     end: Instant,
@@ -135,7 +135,7 @@ impl RouterResponse<'_> {
         }
     }
 
-    /// Whether more bytes have come.
+    /// Appends the next chunk of the body to `unread`. Returns `false` at the end of the body.
     async fn read(&mut self, length_max: usize) -> Result<bool, String> {
         let part = timeout_at(self.end, self.response.chunk()).await.map_err(|_| SILENT)?;
         let Some(part) = part.map_err(|error| reason(&error))? else { return Ok(false) };
@@ -147,7 +147,7 @@ impl RouterResponse<'_> {
         Ok(true)
     }
 
-    /// Skips the lines that are no record of a known form.
+    /// Reads the next record from an NDJSON body, skipping lines that can't be parsed.
     async fn next_record(mut self) -> Result<Option<(PeerRecord, Self)>, String> {
         let mut searched = 0;
         loop {
@@ -195,7 +195,7 @@ impl PeerRecord {
         Provider::all(self.peer().filter(|_| self.may_speak(BITSWAP)), self.addresses(), urls)
     }
 
-    /// Records from a DHT name no protocol.
+    /// Whether the peer may support `protocol`. A record that lists no protocols, as those from a DHT do, matches any.
     fn may_speak(&self, protocol: &str) -> bool {
         let mut named = self.protocols.iter().flatten().chain(&self.protocol).peekable();
         named.peek().is_none() || named.any(|named| named.eq_ignore_ascii_case(protocol))
@@ -224,7 +224,7 @@ const IPNS: &str = "application/vnd.ipfs.ipns-record";
 
 const NO_LIST: &str = "sent an invalid /routing/v1 response: check swarm_routers";
 
-/// A router may walk a DHT before it responds.
+/// The timeout for a router's complete response. It is long because a router may search a DHT before it responds.
 const RESPONSE_TIME_MAX: Duration = Duration::from_secs(60);
 
 const REQUESTS_MAX: usize = 64;
@@ -234,12 +234,12 @@ const LIST_BYTES_MAX: usize = 1 << 20;
 /// The record size limit of the IPNS specification.
 const IPNS_BYTES_MAX: usize = 10 << 10;
 
-/// The time to decode base 58 grows with the square of the length.
+/// The maximum length of a peer id or address in a router's record. Decoding base 58 takes quadratic time.
 const TEXT_BYTES_MAX: usize = 512;
 
 const RECORDS_MAX: usize = 1_024;
 
-/// The addresses taken from one record.
+/// The maximum number of addresses used from one peer record.
 const ADDRESSES_MAX: usize = 16;
 
 #[cfg(test)]

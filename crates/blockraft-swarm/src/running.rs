@@ -129,7 +129,7 @@ impl Swarm for Libp2pSwarm {
     }
 
     async fn publish(&self, key: &str, reference: &str, publishing: Publishing) -> Result<SwarmKey, SwarmError> {
-        // Runs as a task of the swarm, or the connections to routers would belong to the caller's runtime.
+        // Spawn this on the swarm's runtime; otherwise the connections to routers would run on the caller's runtime.
         let publisher = self.publisher.clone();
         let key = key.to_owned();
         let reference = reference.to_owned();
@@ -156,7 +156,7 @@ impl Swarm for Libp2pSwarm {
     }
 
     async fn resolve(&self, name: &str, may_be_cached: bool) -> Result<ResolvedIpnsName, SwarmError> {
-        // Runs as a task of the swarm, or the DNS tasks and sockets would belong to the caller's runtime.
+        // Spawn this on the swarm's runtime; otherwise the DNS tasks and sockets would run on the caller's runtime.
         let resolver = Arc::clone(&self.resolver);
         let name = name.to_owned();
         let task =

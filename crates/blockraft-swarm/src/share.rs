@@ -22,7 +22,8 @@ impl BlockSharingPolicy {
         Self { node, config }
     }
 
-    /// The length of a shared block. The leader is only asked whether the settings are current, and not for each block.
+    /// Returns the length of the block `name` if it is shared, and `None` otherwise. The leader is asked only whether
+    /// the cluster settings are current, not about each block.
     pub(crate) async fn length(&self, name: Multihash) -> Result<Option<usize>, ReadError> {
         self.node.until_settings_hold().await?;
         let sharing = self.sharing();
@@ -43,7 +44,8 @@ impl BlockSharingPolicy {
         self.node.cluster_sharing().unwrap_or(self.config.share)
     }
 
-    /// Whether a pin's blocks may be shared. [`length`](Self::length) decides, and knows the rights of owners.
+    /// Whether a pin's blocks may be shared. This is only a prefilter: [`length`](Self::length) makes the final
+    /// decision, and also checks the owner's rights.
     pub(crate) fn includes(&self, pin: &PinInfo) -> bool {
         matches!(self.sharing(), SharingPolicy::All | SharingPolicy::Pinned)
             || pin.name.as_str().starts_with(SHARED_PREFIX)

@@ -1,4 +1,5 @@
-//! The blocks of one fetch: a search finds suppliers, and a schedule spreads the blocks over them.
+//! The block source for one fetch: a search finds suppliers (peers and gateways), and a schedule distributes the block
+//! requests among them.
 
 mod contact;
 pub(crate) mod dispatch;
@@ -27,7 +28,8 @@ use crate::web_address::http_url;
 pub(crate) struct FetchSource {
     search: Arc<SupplierSearch>,
     origins: Mutex<HashSet<String>>,
-    /// The last report, until a block comes. A fetch that has failed reads it after its calls of `get` have ended.
+    /// The last result of `report`, kept until a block arrives. A failed fetch needs it after its `get` calls have been
+    /// cancelled.
     reported: Mutex<Option<(Cid, Vec<String>)>>,
     _task: AbortOnDropHandle<Option<()>>,
 }
@@ -40,7 +42,7 @@ impl FetchSource {
         Self { search, origins: Mutex::default(), reported: Mutex::default(), _task }
     }
 
-    /// The block that holds the fetch up, and who was asked.
+    /// Returns the block that is delaying the fetch, and a status line for each source that was asked for it.
     fn report(&self) -> Option<(Cid, Vec<String>)> {
         let (findings, mut reported) = (self.search.findings.lock().clone(), self.reported.lock());
         if let Some((cid, suppliers)) = self.search.dispatch.schedule.lock().report() {
@@ -88,5 +90,6 @@ const NOBODY: &str =
 
 const ORIGINS_MAX: usize = 64;
 
-/// The most lines in a report. The stored record of a fetch holds one more line than this.
+/// The maximum number of lines in a fetch's report of the sources that it asked. The stored record of a fetch has space
+/// for one more.
 const ASKED_MAX: usize = 9;

@@ -12,10 +12,10 @@ use crate::bitswap::requester::FetchFailure;
 use crate::bitswap::wants::{ReceivedBlock, WantType};
 use crate::gateways::GatewaySupplier;
 
-/// A peer or a gateway.
+/// A peer or an HTTP gateway from which a fetch can request blocks.
 #[async_trait]
 pub(crate) trait BlockSupplier: Debug + Send + Sync {
-    /// The name in reports.
+    /// The supplier's name, as shown in a fetch's report.
     fn name(&self) -> String;
 
     /// A unique id of the supplier.
@@ -23,18 +23,20 @@ pub(crate) trait BlockSupplier: Debug + Send + Sync {
         self.name()
     }
 
-    /// The blocks that one fetch may ask for at once.
+    /// The maximum number of blocks that one fetch may request from this supplier at once.
     fn wants_max(&self) -> usize;
 
-    /// Connects. The time doesn't count toward the supplier's speed.
+    /// Connects to the supplier if necessary. The time that this takes doesn't count toward the supplier's measured
+    /// speed.
     async fn reach(&self) -> Result<(), FetchFailure> {
         Ok(())
     }
 
-    /// Asks for a block: with [`WantType::Presence`] if the supplier may well lack it. Fails if the supplier is silent.
+    /// Requests a block. Pass [`WantType::Presence`] as `first` if the supplier may not have it. Fails if the supplier
+    /// doesn't respond.
     async fn ask(&self, cid: &Cid, first: WantType) -> Result<ReceivedBlock, FetchFailure>;
 
-    /// Resolves at a sign that a failed supplier is back.
+    /// Resolves when a failed supplier seems to be available again, for example because it reconnected.
     async fn returned(&self) {
         pending::<()>().await;
     }
@@ -66,5 +68,6 @@ impl BlockSupplier for HttpSupplier {
     }
 }
 
-/// This can be high, because a gateway supplier reads CAR files ahead, and limits its HTTP requests itself.
+/// The maximum number of blocks that a fetch requests from one HTTP supplier at once. This can be high, because the
+/// supplier reads CAR files ahead, and limits its HTTP requests itself.
 const SITE_WANTS_MAX: usize = 256;

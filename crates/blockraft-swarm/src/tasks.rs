@@ -11,7 +11,7 @@ pub(crate) struct SwarmTasks {
 }
 
 impl SwarmTasks {
-    /// Tasks on the current runtime.
+    /// Creates a task group that spawns on the current runtime.
     pub(crate) fn new() -> Self {
         Self { runtime: Handle::current(), end: CancellationToken::new() }
     }

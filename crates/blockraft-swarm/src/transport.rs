@@ -1,4 +1,4 @@
-//! Connections to peers, behind DNS and the dial filter.
+//! The libp2p transport, which resolves host names and applies the dial filter before it connects to a peer.
 
 pub(crate) mod handshakes;
 pub(crate) mod layers;
@@ -66,7 +66,8 @@ impl Transport for FilteredTransport {
         if !is_supported(&without_id(&address)) {
             return Err(TransportError::MultiaddrNotSupported(address));
         }
-        // From the listening port, a new connection would collide with a closed connection.
+        // Dial from a new port. Reusing the listening port could collide with a recently closed connection to the same
+        // peer.
         let options = DialOpts { port_use: PortUse::New, ..options };
         Ok(Arc::clone(&self.dialler).dial(address, options).err_into().boxed())
     }
@@ -90,7 +91,8 @@ impl Transport for FilteredTransport {
     }
 }
 
-/// Every dial passes through here, so the filter checks the same socket address that is dialled.
+/// Resolves, filters and dials addresses. Every dial goes through it, so the filter checks exactly the socket address
+/// that is dialled.
 struct FilteringDialler {
     layers: ConnectionLayers,
     filter: DialFilter,
@@ -147,7 +149,7 @@ async fn attempt(
     stack.dial(socket, options).map_err(io::Error::other)?.await
 }
 
-/// The sockets of one name that are dialled.
+/// The maximum number of socket addresses that are tried for one multiaddress.
 const SOCKETS_MAX: u32 = 8;
 
 /// The head start of each socket address over the next, and of plain TCP over WebSocket. A peer that responds quickly

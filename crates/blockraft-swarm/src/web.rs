@@ -1,4 +1,5 @@
-//! HTTP requests. Every host that the operator didn't name passes the dial filter, also after a redirect.
+//! The swarm's HTTP client. Every host that isn't in the settings must pass the dial filter, including the targets of
+//! redirects.
 //!
 //! Servers in `swarm_routers` and `swarm_gateways` may have any address, and use the system's resolver, `HTTP_PROXY`
 //! and `HTTPS_PROXY`. Origins, providers and redirects to other servers are treated like peers, and never use a proxy.
@@ -30,12 +31,14 @@ use crate::web_address::ip_of;
 
 #[derive(Debug)]
 pub(crate) struct WebClient {
-    /// `None` in a private network, which dials no unknown server.
+    /// The resolver that applies the dial filter to untrusted URLs; `None` in a private network, where such URLs are
+    /// refused.
     guard: Option<Arc<FilteringResolver>>,
-    /// By [`UrlProvenance`], without and with TLS: plain HTTP must not depend on the system's certificates.
+    /// The HTTP clients, indexed by [`UrlProvenance`] and then by whether they use TLS. Plain HTTP has its own clients
+    /// so that it works without the system's certificates.
     clients: [[OnceCell<Client>; 2]; 2],
-    /// When each overloaded server may be asked again, and its refusal. The operator's URLs may have credentials, so a
-    /// limit that others run into doesn't pause them.
+    /// For each overloaded server, when it may be asked again, and the error to return until then. Configured URLs are
+    /// tracked separately, since their credentials may exempt them from a limit that other requests hit.
     pauses: Mutex<HashMap<ServerKey, (Instant, String)>>,
 }
 
@@ -62,7 +65,8 @@ impl WebClient {
         Ok(())
     }
 
-    /// Gets `media`, or puts `body` as `media`. Errors are phrases about the server, without the URL.
+    /// Sends a GET that accepts the media type `media`, or, given a `body`, a PUT with that content type. An error is a
+    /// short phrase about the server, and omits the URL.
     pub(crate) async fn request(
         &self,
         url: &str,
@@ -111,7 +115,8 @@ impl WebClient {
             UrlProvenance::Operator => None,
             UrlProvenance::Untrusted => Some(self.guard.clone().ok_or(CLOSED)?),
         };
-        // A literal address never reaches the resolver. `Url` has brought it into the usual form.
+        // Filter a literal IP address here, because it never reaches the filtering resolver. `Url` has already
+        // normalized it.
         if let (Some(guard), Some(ip)) = (&guard, ip_of(url)) {
             guard.allowed(vec![ip])?;
         }
@@ -119,11 +124,12 @@ impl WebClient {
         let build = move || {
             #[expect(deprecated, reason = "the IPFS node uses ring, although it has no post-quantum key exchange")]
             let _has_default_already = rustls::crypto::ring::default_provider().install_default();
-            // In HTTP/2, an unread CAR file would use up the window of the other requests.
+            // Use HTTP/1 only: with HTTP/2, an unread CAR file would use up the flow control window that other requests
+            // share.
             let mut client = Client::builder().http1_only().redirect(Policy::none()).user_agent(AGENT);
             client = client.connect_timeout(DIAL_TIME_MAX).pool_idle_timeout(IDLE_TIME_MAX);
             if let Some(guard) = guard {
-                // A proxy would resolve the name itself.
+                // Disable proxies, because a proxy would resolve the host name itself and so bypass the dial filter.
                 client = client.no_proxy().dns_resolver(guard);
             }
             if has_tls { client } else { client.tls_certs_only([]) }.build().map_err(|error| reason(&error))
@@ -133,7 +139,8 @@ impl WebClient {
     }
 }
 
-/// With other statuses, such as a gateway's 504, `Retry-After` is about one CID.
+/// Returns how long a 429 or 503 response asks this node to leave the server alone. With other statuses, such as a
+/// gateway's 504, `Retry-After` applies only to one CID.
 fn requested_pause(response: &Response) -> Option<Duration> {
     let named = || {
         let text = response.headers().get(RETRY_AFTER)?.to_str().ok()?;
@@ -158,7 +165,8 @@ struct RedirectHop {
 impl RedirectHop {
     fn next(&self, location: &str) -> Option<Self> {
         let next = self.url.join(location).ok().filter(|next| matches!(next.scheme(), "http" | "https"))?;
-        // At `localhost`, Kubo redirects to a subdomain, which not every resolver knows.
+        // Kubo redirects `localhost` to a subdomain, which not every resolver can resolve. Keep connecting to
+        // `localhost`, and change only the `Host` header.
         let is_subdomain = self.url.host_str() == Some("localhost")
             && next.host_str()?.ends_with(".localhost")
             && (next.scheme(), next.port()) == (self.url.scheme(), self.url.port());
@@ -169,7 +177,7 @@ impl RedirectHop {
         } else {
             return Some(Self { url: next, named_by: UrlProvenance::Untrusted, host: None });
         };
-        // Only the same server gets the password again.
+        // The redirect stays on the same server, so reuse the current URL to keep its credentials.
         let mut url = self.url.clone();
         url.set_path(next.path());
         url.set_query(next.query());
@@ -239,7 +247,7 @@ const IDLE_TIME_MAX: Duration = Duration::from_secs(10);
 
 const DEFAULT_PAUSE: Duration = Duration::from_secs(5);
 
-/// Half of the default fetch timeout.
+/// The maximum time that requests to an overloaded server are paused: half of the default fetch timeout.
 const PAUSE_MAX: Duration = Duration::from_secs(300);
 
 const PAUSES_MAX: usize = 1_024;

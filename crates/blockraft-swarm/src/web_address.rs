@@ -8,7 +8,8 @@ use reqwest::Url;
 
 use crate::address::parse_id;
 
-/// The URL of `HOST[/tcp/PORT]/http`, `/https` or `/tls/http`, with a final slash. A peer id may follow.
+/// Converts a multiaddress to a URL with a final slash. The address must be `HOST[/tcp/PORT]` followed by `/http`,
+/// `/https` or `/tls/http`, and may end with a peer id.
 pub(crate) fn http_url(text: &str) -> Option<Url> {
     let text = text.trim().trim_end_matches('/');
     if text.len() > ADDRESS_BYTES_MAX || !text.bytes().all(|byte| byte.is_ascii_graphic()) {
@@ -46,7 +47,7 @@ pub(crate) fn http_url(text: &str) -> Option<Url> {
     Some(url)
 }
 
-/// The host of a URL, unless it is a name.
+/// Returns the URL's host if it is an IP address.
 pub(crate) fn ip_of(url: &Url) -> Option<IpAddr> {
     url.host_str()?.trim_matches(['[', ']']).parse().ok()
 }

@@ -56,7 +56,7 @@
 
 pub use blockraft_raft::*;
 
-/// Replicates a block store, and your own state beside it.
+/// Replicates a block store, optionally together with your own state.
 ///
 /// Give [`CidBlocks`](blocks::CidBlocks) a store: [`Flatfs`](blocks::Flatfs), or your own
 /// [`CidStore`](blocks::CidStore). [`BlockNode`](blocks::BlockNode) then adds `put`, `get` and the other block calls to

@@ -40,9 +40,10 @@ pub enum OpenError {
 #[derive(Debug)]
 pub(crate) struct BlockDatabase {
     database: DB,
-    /// Blocks with damaged bytes: a put writes them again.
+    /// The blocks that were found damaged. A put of such a block writes it again instead of reporting it as present.
     damaged: Mutex<HashSet<Multihash>>,
-    /// The bytes deleted since the last check for garbage.
+    /// The total size of the blocks deleted since `reclaim` last checked for garbage (deleted data that is still on
+    /// disk).
     deleted_bytes: AtomicU64,
     /// The next check for garbage is due once this many bytes have been deleted.
     look_after_bytes: AtomicU64,
@@ -140,13 +141,14 @@ impl BlockDatabase {
         Ok(written)
     }
 
-    /// Reads the stored copy of `block`, and tells whether the copy is intact.
+    /// Reads the stored copy of `block`, and returns whether that copy is intact.
     fn has_intact(&self, block: &Block) -> bool {
         if self.damaged.lock().contains(block.multihash()) {
             return false;
         }
         let copy = self.database.get_cf(self.family(BLOCKS), block.multihash().as_bytes());
-        // The second read records the damage, in case there is no space for the new copy.
+        // If the bytes differ, read them again with `get`, which marks the block as damaged. The mark matters if there
+        // is no space to write the new copy.
         matches!(copy, Ok(Some(bytes)) if *block.bytes() == bytes)
             || matches!(self.get(block.multihash()), Ok(Lookup::Present(_)))
     }
@@ -164,7 +166,7 @@ impl BlockDatabase {
             Err(error) if error.kind() == rocksdb::ErrorKind::Corruption => {}
             Err(error) => return Err(error),
         }
-        // A delete may have happened in between.
+        // The block may have been deleted since the read above. In that case, report it as absent rather than damaged.
         if self.length(multihash)?.is_none() {
             return Ok(Lookup::Absent);
         }
@@ -194,7 +196,8 @@ impl BlockDatabase {
             let (key, value) = row?;
             let multihash = Multihash::from_bytes(&key).ok();
             let length = <[u8; 4]>::try_from(&*value).ok().map(u32::from_le_bytes);
-            // RocksDB verifies its own checksums, so a malformed row can't belong to a block.
+            // Skip a malformed key or value. RocksDB verifies its own checksums, so it can't be a block's entry that
+            // was corrupted.
             let (Some(multihash), Some(length)) = (multihash, length) else { continue };
             if Some(multihash) != after {
                 listed.push(ListedBlock { multihash, length });
@@ -217,7 +220,8 @@ impl BlockDatabase {
         self.look_after_bytes.load(Ordering::Relaxed) <= self.deleted_bytes.load(Ordering::Relaxed)
     }
 
-    /// Compacts the blocks if at least half of the blob files is garbage.
+    /// Frees the space of deleted blocks with a full compaction, if they take up at least half of the blob files and at
+    /// least `garbage_bytes_min` bytes.
     pub(crate) fn reclaim(&self) -> Result<(), rocksdb::Error> {
         self.deleted_bytes.store(0, Ordering::Relaxed);
         let blocks = self.family(BLOCKS);
@@ -231,7 +235,8 @@ impl BlockDatabase {
             live += if u64::from(length) >= BLOB_BYTES_MIN { u64::from(length) } else { 0 };
         }
         let garbage = stored.saturating_sub(live);
-        // Each deleted byte adds one to `garbage` and subtracts one from `live`, so their difference shrinks by two.
+        // Schedule the next check for when `garbage` could have caught up with `live`. Each deleted byte adds one to
+        // `garbage` and subtracts one from `live`, hence the division by two.
         let look_after = (live.saturating_sub(garbage) / 2).max(self.garbage_bytes_min);
         self.look_after_bytes.store(look_after, Ordering::Relaxed);
         if garbage < self.garbage_bytes_min.max(live) {
@@ -241,8 +246,8 @@ impl BlockDatabase {
         // Writes continue during the compaction.
         options.set_exclusive_manual_compaction(false);
         options.set_bottommost_level_compaction(BottommostLevelCompaction::Force);
-        // Ordinary compactions rewrite only the oldest blob files, which costs less and frees less. This one rewrites
-        // all.
+        // Make this compaction rewrite all blob files. Ordinary compactions rewrite only the oldest ones, which is
+        // cheaper but frees less space.
         self.database.set_options_cf(blocks, &[(AGE_CUTOFF, "1.0")])?;
         self.database.compact_range_cf_opt(blocks, None::<&[u8]>, None::<&[u8]>, &options);
         self.database.set_options_cf(blocks, &[(AGE_CUTOFF, AGE_CUTOFF_MOSTLY)])
@@ -265,12 +270,13 @@ impl BlockDatabase {
     }
 }
 
-/// Rejects blocks that no store accepts, before they are queued.
+/// Fails if any block exceeds the size limit common to all block stores. Runs before the blocks are queued.
 pub(crate) fn check(blocks: &[Block]) -> Result<(), WriteError> {
     Ok(blocks.iter().try_for_each(check_storable)?)
 }
 
-/// RocksDB's default depends on its build, and another build may be unable to read compressed tables.
+/// Returns options with compression turned off. RocksDB's default compression depends on how it was built, and another
+/// build may be unable to read compressed tables.
 fn uncompressed() -> Options {
     let mut options = Options::default();
     options.set_compression_type(DBCompressionType::None);
@@ -299,9 +305,9 @@ const FORMAT_KEY: &[u8] = b"format";
 const FORMAT: &str = "blockraft blocks 1";
 /// The RocksDB option for the fraction of blob files, oldest first, from which compactions remove garbage.
 const AGE_CUTOFF: &str = "blob_garbage_collection_age_cutoff";
-/// RocksDB's default for this option.
+/// RocksDB's default value for `AGE_CUTOFF`, which is restored after a full compaction.
 const AGE_CUTOFF_MOSTLY: &str = "0.25";
-/// Smaller blocks are stored beside their keys.
+/// The minimum size of a block that is stored in a blob file. Smaller blocks are stored inline with their keys.
 const BLOB_BYTES_MIN: u64 = 1 << 10;
 const MEMTABLE_BYTES: usize = 64 << 20;
 /// The size at which RocksDB starts a new info log file. Two files are kept.

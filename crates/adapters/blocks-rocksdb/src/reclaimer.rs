@@ -10,13 +10,14 @@ use std::sync::mpsc::Receiver;
 
 use crate::database::BlockDatabase;
 
-/// Runs the thread `blocks-rocksdb-reclaim`, until no sender is left or the database is closed.
+/// Runs the thread `blocks-rocksdb-reclaim`, until all senders of `deleted` are dropped or the database is closed.
 ///
-/// The first check covers garbage from before the store was opened.
+/// Checks for garbage once at startup, in case some is left from an earlier run, and then on each signal.
 pub(crate) fn run(database: &Weak<BlockDatabase>, deleted: &Receiver<()>) {
     loop {
         let Some(open) = database.upgrade() else { return };
-        // The error is ignored: the next write reports a disk failure, and closing the store cancels a compaction.
+        // Ignore errors. A disk failure will be reported by the next write, and an error is expected when closing the
+        // store cancels the compaction.
         let _next_time = open.reclaim();
         drop(open);
         if deleted.recv().is_err() {

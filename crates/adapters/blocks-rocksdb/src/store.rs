@@ -1,4 +1,4 @@
-//! The public store: an asynchronous shell around the database.
+//! `RocksStore`, the public asynchronous wrapper around the blocking RocksDB database.
 
 use core::panic::{RefUnwindSafe, UnwindSafe};
 use std::path::Path;
@@ -18,7 +18,8 @@ use crate::writer::{self, WriterRequest};
 /// A block store with a RocksDB database of its own. See the crate page.
 #[derive(Debug)]
 pub struct RocksStore {
-    /// `None` once closed. Threads hold the database only while they serve a call.
+    /// The database, or `None` once the store is closed. The worker threads keep a strong reference only while they
+    /// serve a call.
     database: RwLock<Option<Arc<BlockDatabase>>>,
     writes: Mutex<Option<Sender<WriterRequest>>>,
     reads: Mutex<Option<Sender<ReadJob>>>,
@@ -112,7 +113,8 @@ impl RocksStore {
         for response in responses {
             match response.await.map_err(|_| WriteError::Closed).flatten() {
                 Ok(some) => written.extend(some),
-                // All results are awaited, so that none of the call's writes happens after the call returns.
+                // Remember the first error but keep waiting for the other chunks, so that none of this call's writes
+                // happens after it returns.
                 Err(error) => failure = failure.or(Some(error)),
             }
         }
@@ -130,7 +132,7 @@ impl RocksStore {
         drop(self.reads.lock().take());
         let threads = std::mem::take(&mut *self.threads.lock());
         for thread in threads {
-            // If a thread panicked, its callers notice the closed channels.
+            // Ignore a thread's panic: callers that were waiting for the thread get errors from its closed channels.
             let _ = thread.join();
         }
         // The writer has exited, so RocksDB's background work can be cancelled.
@@ -213,7 +215,7 @@ fn read<T>(response: Result<T, rocksdb::Error>) -> Result<T, ReadError> {
     response.map_err(|error| ReadError::Failed { attempt: "read blocks".to_owned(), source: Arc::new(error) })
 }
 
-/// The size of a write in the queue.
+/// Returns the number of bytes that `write` counts towards the write queue's limit.
 fn queue_bytes(write: &WriteOperation) -> u32 {
     let body = match write {
         WriteOperation::Put(block) => block.bytes().len(),
@@ -222,9 +224,9 @@ fn queue_bytes(write: &WriteOperation) -> u32 {
     WRITE_OVERHEAD_BYTES + u32::try_from(body).unwrap_or(u32::MAX / 2)
 }
 
-/// Writers wait while the queue holds more bytes than this.
+/// The capacity of the write queue in bytes. Callers wait while the queue is full.
 const QUEUE_BYTES_MAX: u32 = 64 << 20;
-/// The writes of a call enter the queue in chunks of about this size.
+/// The approximate maximum size of one request to the writer thread. Larger calls are split into several requests.
 const CHUNK_BYTES_MAX: u32 = 4 << 20;
 /// Space is reclaimed only if deleted blocks take at least this many bytes.
 const GARBAGE_BYTES_MIN: u64 = 64 << 20;

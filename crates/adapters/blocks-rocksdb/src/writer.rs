@@ -20,9 +20,9 @@ pub(crate) enum WriterRequest {
     },
 }
 
-/// Runs the thread `blocks-rocksdb-write`, until no sender is left or the database is closed.
+/// Runs the thread `blocks-rocksdb-write`, until all request senders are dropped or the database is closed.
 ///
-/// Sends a signal on `deleted` when a check for garbage is due.
+/// Signals the reclaimer thread on `deleted` when enough bytes were deleted that it should check for garbage.
 pub(crate) fn run(database: &Weak<BlockDatabase>, received: &Receiver<WriterRequest>, deleted: &SyncSender<()>) {
     let mut poisoned_by = None;
     while let Ok(first) = received.recv() {
@@ -41,7 +41,7 @@ pub(crate) fn run(database: &Weak<BlockDatabase>, received: &Receiver<WriterRequ
         }
         let written = guarded(&mut poisoned_by, "write blocks", || database.write(&writes));
         if database.may_have_garbage() {
-            // If the channel is full, a check is already pending.
+            // Wake the reclaimer thread. If the channel is full, a wake-up is already pending.
             let _full = deleted.try_send(());
         }
         let mut outcomes = written.as_ref().map(|written| written.iter().copied()).map_err(Clone::clone);
@@ -61,7 +61,8 @@ pub(crate) fn run(database: &Weak<BlockDatabase>, received: &Receiver<WriterRequ
     }
 }
 
-/// Runs `work` unless an earlier attempt failed, and remembers a failure.
+/// Runs `work` unless the store is poisoned. If `work` fails, poisons the store by recording `attempt` in
+/// `poisoned_by`.
 fn guarded<T>(
     poisoned_by: &mut Option<&'static str>,
     attempt: &'static str,

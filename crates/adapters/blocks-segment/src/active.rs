@@ -12,7 +12,7 @@ use crate::format::{FooterEntry, RecordHeader, RecordKind, RecordMagic, SegmentH
 use crate::index::{BlockLocation, RecordPosition};
 use crate::staged::StagedBytes;
 
-/// An open segment. Appended records are durable after [`sync`](Self::sync), not before.
+/// The segment file that is currently being appended to. Appended records become durable only on [`sync`](Self::sync).
 #[derive(Debug)]
 pub(crate) struct ActiveSegment {
     number: u64,
@@ -20,7 +20,7 @@ pub(crate) struct ActiveSegment {
     file: Arc<dyn DiskFile>,
     /// The offset of the next record.
     tail: u64,
-    /// The file offset at which the staged bytes will be written.
+    /// The file offset at which the buffered bytes in `staged` will be written.
     staged_from: u64,
     staged: StagedBytes,
     synced: u64,
@@ -37,7 +37,7 @@ impl ActiveSegment {
         Self::begin(disk, number, file)
     }
 
-    /// As [`create`](Self::create), in a new file that is open already.
+    /// Like [`create`](Self::create), but initializes a new, empty `file` that the caller has already created.
     pub(crate) fn begin(disk: &dyn Disk, number: u64, file: Arc<dyn DiskFile>) -> Result<Self, StoreFailure> {
         let create = || format!("create segment {number}");
         let mark = RecordMagic(disk.random());
@@ -47,7 +47,8 @@ impl ActiveSegment {
         Ok(Self::resume(number, mark, file, RECORDS_FROM, &[]))
     }
 
-    /// Resumes a segment whose records up to `tail` are `entries`, all synced.
+    /// Continues appending to an existing segment at offset `tail`. `entries` lists the records before `tail`, which
+    /// must all be synced.
     pub(crate) fn resume(
         number: u64,
         mark: RecordMagic,
@@ -104,12 +105,12 @@ impl ActiveSegment {
         self.synced < self.tail
     }
 
-    /// How much was reserved from the file system and not used yet.
+    /// The number of bytes preallocated in the file that records haven't used yet.
     pub(crate) fn reserved_bytes(&self) -> u64 {
         self.allocated.saturating_sub(self.tail)
     }
 
-    /// The length of the file once the staged bytes are written.
+    /// The length that the file will have once the buffered bytes are written.
     pub(crate) fn file_bytes(&self) -> u64 {
         self.staged_from + self.staged.len() as u64
     }
@@ -119,13 +120,14 @@ impl ActiveSegment {
         (self.records() as u64 + 1) * FOOTER_LINE_BYTES_MAX + TRAILER_BYTES as u64 + RECORDS_FROM
     }
 
-    /// Reserves space for the next `bytes`, but at least `extent_bytes` at once.
+    /// Preallocates file space so that `bytes` more bytes fit after the last record. Allocates at least `extent_bytes`.
     pub(crate) fn reserve(&mut self, bytes: u64, extent_bytes: u64) -> Result<SpaceCheck, StoreFailure> {
         let more = extent_bytes.max((self.tail + bytes).saturating_sub(self.allocated));
         match self.file.allocate(self.allocated, more) {
             Ok(()) => self.allocated += more,
             Err(error) if is_full(&error) => {
-                // A failed reservation may keep all the space that it allocated, which other writers need.
+                // A failed preallocation may keep the space that it did get, which other writers need. Release all
+                // preallocated space, then try to get back what the segment had before.
                 let end = self.staged_from;
                 let allocated = self.allocated;
                 self.release()?;
@@ -134,13 +136,13 @@ impl ActiveSegment {
                 }
                 return Ok(SpaceCheck::Refused);
             }
-            // Some file systems can't reserve space. If the disk is full, the write itself fails.
+            // Ignore other errors: some file systems can't preallocate. If such a disk is full, the write itself fails.
             Err(_) => {}
         }
         Ok(SpaceCheck::Expected)
     }
 
-    /// Returns the reserved space to the file system.
+    /// Gives the unused preallocated space back to the file system.
     pub(crate) fn release(&mut self) -> Result<(), StoreFailure> {
         let release = || format!("release space of segment {}", self.number);
         self.file.truncate(self.staged_from).map_err(StoreFailure::to(release))?;
@@ -148,7 +150,8 @@ impl ActiveSegment {
         Ok(())
     }
 
-    /// Appends a record. Returns its location, and how many bytes the call wrote to the file; the rest stays staged.
+    /// Appends a record to the write buffer, and writes the buffer to the file if it is full. Returns the record's
+    /// location and the number of bytes written to the file.
     pub(crate) fn append(
         &mut self,
         kind: RecordKind,
@@ -167,8 +170,9 @@ impl ActiveSegment {
         Ok((location, written))
     }
 
-    /// Pads a long batch to a page boundary with a void record, if the file prefers whole pages. The padding uses only
-    /// space that is already reserved, and ends by `end_max`.
+    /// Pads a large group commit to a page boundary with a filler (`Void`) record, if the file prefers whole-page
+    /// writes. Does nothing if the padding would need more than the preallocated space, or extend past offset
+    /// `end_max`.
     pub(crate) fn pad(&mut self, end_max: u64) {
         let Some(page_bytes) = self.file.preferred_page_bytes().map(|bytes| aligned(bytes.get().into())) else {
             return;
@@ -197,7 +201,8 @@ impl ActiveSegment {
     /// Ends the segment with its footer, makes the whole file durable, and returns the number of bytes written. Nothing
     /// may be appended afterwards.
     pub(crate) fn seal(&mut self) -> Result<u64, StoreFailure> {
-        // Two syncs: an intact footer must prove that all records are durable.
+        // Sync the records before writing the footer, which is synced separately. An intact footer then proves that all
+        // records are durable.
         let mut written = self.sync()?;
         let table = core::mem::take(&mut self.footer).finish(self.tail, self.mark);
         let file_bytes = self.tail + table.len() as u64;
@@ -209,7 +214,8 @@ impl ActiveSegment {
         Ok(written)
     }
 
-    /// Lets the device write the earlier records of a group commit while the later records are copied.
+    /// Starts asynchronous writeback of the bytes written so far, so that the device stores the earlier records of a
+    /// group commit while the later ones are still being copied.
     fn start_writeback(&mut self) {
         let length = self.staged_from - self.written_back;
         if length > 0 {
@@ -218,7 +224,7 @@ impl ActiveSegment {
         }
     }
 
-    /// Appends the staged bytes to the file, and returns their length.
+    /// Writes the buffered bytes to the end of the file, and returns their length.
     fn write_staged(&mut self) -> Result<u64, StoreFailure> {
         let write = || format!("write to segment {}", self.number);
         self.file.write_parts_at(&self.staged.parts(), self.staged_from).map_err(StoreFailure::to(write))?;
@@ -256,7 +262,7 @@ pub(crate) fn record_bytes_for(kind: RecordKind, length: u32) -> u64 {
 
 const SUFFIX: &str = ".segment";
 const FOOTER_LINE_BYTES_MAX: u64 = 80;
-/// Once this many bytes are staged, they are written without waiting for the sync.
+/// The size at which the write buffer is written to the file without waiting for the end of the group commit.
 const STAGED_BYTES_MAX: usize = 4 << 20;
-/// A batch is padded only if it is at least this many times as long as the padding.
+/// The minimum ratio of a group commit's size to its padding. Smaller commits aren't padded to a page boundary.
 pub(crate) const BATCH_PER_PADDING_MIN: u64 = 16;

@@ -31,7 +31,7 @@ impl Segments {
         self.write_vouched(&writes)
     }
 
-    /// As [`write`](Self::write).
+    /// Like [`write`](Self::write), but also accepts blocks whose hash was verified elsewhere.
     pub(crate) fn write_vouched(&mut self, writes: &[VouchedWrite]) -> Result<Vec<Written>, WriteError> {
         self.guarded(|segments| segments.try_write(writes))
     }
@@ -74,7 +74,8 @@ impl Segments {
         Ok(written)
     }
 
-    /// Begins a batch for `writes`. The blocks of many writes are located with one look-up.
+    /// Creates the index batch for `writes`. If there are many writes, prefetches the locations of their blocks with a
+    /// single index lookup.
     fn locate_together(&self, writes: &[VouchedWrite]) -> Result<IndexBatch, StoreFailure> {
         if writes.len() < LOCATED_TOGETHER_MIN {
             return Ok(IndexBatch::new(&self.index));
@@ -86,7 +87,8 @@ impl Segments {
         IndexBatch::locating(&self.index, writes.iter().map(name).collect())
     }
 
-    /// Stores a block if that leaves the `reserved` bytes free, both in `available_bytes` and below the size limit.
+    /// Appends `block` unless an intact copy is already stored. Refuses the put if it would leave less than `reserved`
+    /// free, either on the disk (`available_bytes`) or under the store's size limit.
     fn put(
         &mut self,
         batch: &mut IndexBatch,
@@ -100,7 +102,8 @@ impl Segments {
         let multihash = *block.multihash();
         if let Some(location) = batch.locate(&multihash)?
             && !self.reader.is_damaged(&multihash, &location)
-            // An unread tombstone may follow the record.
+            // If recovery couldn't read all of this segment or a later one, the unread part may contain a tombstone for
+            // the block, so write the block again.
             && !self.space.has_unread_from(location.segment)
             && (batch.is_changed(&multihash) || self.reader.has_intact(block))
         {
@@ -111,7 +114,8 @@ impl Segments {
         if let Some(size_limit) = self.size_limit {
             let files_max = size_limit.bytes() - reserved.of_size_limit;
             if self.needs_compaction_for(needed, files_max) {
-                // Compaction reads the index, which must know all appended records.
+                // Commit the writes so far before compacting: compaction reads the index, which must include all
+                // appended records.
                 self.commit(core::mem::replace(batch, IndexBatch::new(&self.index)))?;
                 while self.needs_compaction_for(needed, files_max)
                     && self.has_compaction_due(CompactionThreshold::Thorough)
@@ -130,7 +134,8 @@ impl Segments {
         };
         let bytes = kind.record_bytes(block.bytes().len() as u32);
         if self.reserve(bytes)? == SpaceCheck::Refused {
-            // The reported free space doesn't reflect a quota. The remaining puts of this group commit don't try again.
+            // Preallocation failed although the disk reports free space, as happens with a quota. Treat the disk as
+            // full, so that the remaining puts of this group commit don't try again.
             *available_bytes = 0;
             return Ok(Written::Full { free_bytes: 0 });
         }
@@ -152,9 +157,9 @@ impl Segments {
         Ok(Written::Deleted)
     }
 
-    /// Whether the files stay within `files_max` with `needed` more bytes.
+    /// Whether the total size of the segment files stays within `files_max` bytes after writing `needed` more bytes.
     fn fits(&self, needed: u64, files_max: u64) -> bool {
-        // The record may begin a new segment, which reserves the space for its own end and for the next header.
+        // The record may start a new segment, so also allow for the footers and the segment headers that this requires.
         let more = needed + self.active.rolling_bytes() + 2 * RECORDS_FROM;
         self.file_bytes() + more.saturating_sub(self.active.reserved_bytes()) <= files_max
     }
@@ -172,5 +177,6 @@ struct ReservedBytes {
     of_size_limit: u64,
 }
 
-/// Fewer blocks than this are looked up one by one, which avoids creating a view of the index.
+/// The minimum number of writes for a batched index lookup. Fewer blocks are looked up one by one, which avoids the
+/// cost of creating a read view of the index.
 const LOCATED_TOGETHER_MIN: usize = 8;

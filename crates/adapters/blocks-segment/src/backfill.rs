@@ -1,8 +1,8 @@
-//! Completes the index for records that precede its checkpoint.
+//! Backfill: adds missing index entries for old records, which precede the index's checkpoint and so aren't replayed.
 //!
-//! For a [`DeadRecordTracking::Unlisted`] segment, the index lacks the `DeadRecords` rows; for a
-//! [`DeadRecordTracking::Unread`] segment, it may lack blocks too. Both need the tombstones of all later segments. Each
-//! step is idempotent, and the tracking states are updated last, so a crash does no harm.
+//! For a [`DeadRecordTracking::Unlisted`] segment, the index lacks the `DeadRecords` entries; for a
+//! [`DeadRecordTracking::Unread`] segment, it may lack blocks too. In both cases, the tombstones of all later segments
+//! must be applied as well. Each step is idempotent, and the tracking states are updated last, so a crash does no harm.
 
 use crate::batch::IndexBatch;
 use crate::failure::StoreFailure;
@@ -10,7 +10,7 @@ use crate::format::{FooterEntry, RecordKind};
 use crate::index::{BlockIndex, BlockLocation, DeadRecordTracking};
 use crate::space::SpaceAccounting;
 
-/// The index changes that are still missing for the `entries` of `segment`.
+/// Returns the index changes that are still missing for `entries`, which are records of `segment`.
 pub(crate) fn backfill(
     index: &BlockIndex,
     space: &SpaceAccounting,
@@ -38,7 +38,8 @@ pub(crate) fn backfill(
                 }
             }
             RecordKind::Tombstone(multihash) => {
-                // A block in any other segment was reported as present meanwhile, and callers may rely on that.
+                // Apply the tombstone only to a block in an `Unread` segment. A block in any other segment has been
+                // reported as present in the meantime, and callers may rely on that.
                 let is_deleted =
                     |at: BlockLocation| is_earlier(at) && space.tracking(at.segment) == DeadRecordTracking::Unread;
                 if batch.locate(&multihash)?.is_some_and(is_deleted) {

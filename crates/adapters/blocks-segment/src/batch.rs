@@ -15,7 +15,7 @@ use crate::index::{
 };
 use crate::space::SpaceAccounting;
 
-/// Changes that reach the index together. Look-ups through the batch see them at once.
+/// Index changes that are written atomically. Lookups through the batch already see its pending changes.
 #[derive(Debug)]
 pub(crate) struct IndexBatch {
     index: BlockIndex,
@@ -26,7 +26,7 @@ pub(crate) struct IndexBatch {
     tracking: Option<(u64, DeadRecordTracking)>,
 }
 
-/// For each block, its row before and after the batch.
+/// Maps each block to its index value before and after the batch.
 type RowChanges<T> = IndexMap<Multihash, (T, T), RandomState>;
 
 impl IndexBatch {
@@ -51,7 +51,7 @@ impl IndexBatch {
         Ok(self.dead_records_mut(multihash)?)
     }
 
-    /// Whether the batch has changed the location of a block. Readers don't see the change yet.
+    /// Whether this batch has changed the block's location. Readers don't see such a change until the batch is written.
     pub(crate) fn is_changed(&self, multihash: &Multihash) -> bool {
         self.locations.get(multihash).is_some_and(|(before, after)| before != after)
     }
@@ -61,7 +61,7 @@ impl IndexBatch {
         self.supersede(multihash, Some(at))
     }
 
-    /// Notes a new tombstone in `segment`.
+    /// Records that a tombstone for the block was appended to `segment`, and removes the block from the index.
     pub(crate) fn add_tombstone(&mut self, multihash: &Multihash, segment: u64) -> Result<(), StoreFailure> {
         self.supersede(multihash, None)?;
         self.add_tombstone_bytes(segment, RecordKind::Tombstone(*multihash).record_bytes(0));
@@ -72,14 +72,15 @@ impl IndexBatch {
         *self.tombstone_bytes.entry(segment).or_default() += bytes;
     }
 
-    /// Points the block's `DeadRecords` row, if any, to a tombstone in `segment`, unless a later tombstone is known.
+    /// Records `segment` as the location of the block's latest tombstone, unless a later tombstone is known. Does
+    /// nothing if the block has no dead records.
     pub(crate) fn link_tombstone(&mut self, multihash: &Multihash, segment: u64) -> Result<(), StoreFailure> {
         let dead_records = self.dead_records_mut(multihash)?;
         dead_records.tombstone = dead_records.tombstone.max((!dead_records.segments.is_empty()).then_some(segment));
         Ok(())
     }
 
-    /// Notes a dead record of a block in `segment`.
+    /// Records that `segment` contains a dead (deleted or superseded) record of the block.
     pub(crate) fn add_dead(&mut self, multihash: &Multihash, segment: u64) -> Result<(), StoreFailure> {
         let dead_records = self.dead_records_mut(multihash)?;
         if !dead_records.segments.contains(&segment) {
@@ -88,13 +89,15 @@ impl IndexBatch {
         Ok(())
     }
 
-    /// Notes the copy of a live record from a segment that is [`DeadRecordTracking::Emptying`].
+    /// Points the index at the copy that compaction made of a live record. The original isn't listed as dead, because
+    /// its segment is marked [`DeadRecordTracking::Emptying`].
     pub(crate) fn add_copy(&mut self, multihash: &Multihash, at: BlockLocation) -> Result<(), StoreFailure> {
         *self.location_mut(multihash)? = Some(at);
         Ok(())
     }
 
-    /// Removes a segment that is [`DeadRecordTracking::Emptying`] from the block's `DeadRecords` row.
+    /// Removes `segment` from the list of segments with dead records of the block. The segment must be marked
+    /// [`DeadRecordTracking::Emptying`].
     pub(crate) fn forget_dead(&mut self, multihash: &Multihash, segment: u64) -> Result<(), StoreFailure> {
         let dead_records = self.dead_records_mut(multihash)?;
         dead_records.segments.retain(|listed| *listed != segment);
@@ -109,8 +112,8 @@ impl IndexBatch {
         self.tracking = Some((segment, tracking));
     }
 
-    /// Updates `space`, the number of `blocks` and the index. All records before `up_to` must be durable. Returns the
-    /// changed locations.
+    /// Writes the batch to the index with `up_to` as the new checkpoint, and updates `space` and the block count
+    /// `blocks`. All records before `up_to` must be durable. Returns the changed block locations.
     pub(crate) fn write(
         mut self,
         space: &mut SpaceAccounting,
@@ -134,7 +137,7 @@ impl IndexBatch {
         Ok(self.locations.into_iter().map(|(multihash, (_, after))| (multihash, after)))
     }
 
-    /// The new usage of each segment that the batch touches.
+    /// Computes the space usage that each segment affected by this batch will have afterwards.
     fn usages(&self, space: &SpaceAccounting) -> BTreeMap<u64, SegmentUsage> {
         let mut usages = BTreeMap::new();
         let mut change = |segment: Option<u64>, change: &dyn Fn(&mut SegmentUsage)| {
@@ -153,7 +156,8 @@ impl IndexBatch {
         for (multihash, (before, after)) in &self.dead_record_rows {
             if before.tombstone != after.tombstone {
                 let bytes = RecordKind::Tombstone(*multihash).record_bytes(0);
-                // After a second put of the block, the tombstone's segment may have been removed.
+                // Skip the previous tombstone's segment if it no longer exists: compaction may have removed it after
+                // the block was put again.
                 change(before.tombstone.filter(|segment| space.usage(*segment).is_some()), &|usage| {
                     usage.needed_tombstone_bytes = usage.needed_tombstone_bytes.saturating_sub(bytes);
                 });
@@ -186,7 +190,7 @@ impl IndexBatch {
     }
 }
 
-/// The row of a block after the batch, read from the index at its first use.
+/// Returns the block's pending index value in `rows`. On first access, loads the value from the index with `read`.
 fn row<'a, T: Clone>(
     rows: &'a mut RowChanges<T>,
     multihash: &Multihash,

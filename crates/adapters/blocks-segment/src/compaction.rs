@@ -4,9 +4,9 @@
 //! file is removed.
 //!
 //! A tombstone is live as long as an older segment may hold a record of the deleted block. A live tombstone is copied
-//! too. The block's `DeadRecords` row in the index lists these segments. Compaction removes a segment from those rows
-//! before it deletes the file, so it marks the segment as `Emptying` in the same batch. All tombstones in segments
-//! after a marked one count as live.
+//! too. The block's `DeadRecords` entry in the index lists those older segments. Compaction removes a segment from
+//! these lists before it deletes the segment's file, so it marks the segment as `Emptying` in the same batch. While a
+//! segment is marked, all tombstones in later segments are treated as live.
 //!
 //! A segment with unreadable data is kept: a disk that recovers may still return the data.
 
@@ -33,9 +33,10 @@ use crate::segments::{FileHandleAvailability, IndexFlushOutcome, Segments};
 /// How much dead space makes a segment worth compacting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CompactionThreshold {
-    /// Half of the segment: for compaction in the background.
+    /// At least half of the segment is dead. Used for background compaction.
     Lazy,
-    /// A tenth of the segment, including the active segment: used when space is short, or on request.
+    /// At least a tenth of the segment is dead; the active segment is a candidate too. Used when space is short, or on
+    /// request.
     Thorough,
 }
 
@@ -62,8 +63,8 @@ impl Segments {
         self.guarded(|segments| segments.compact_step(threshold))
     }
 
-    /// In a store with a size limit, runs a few more compaction steps on segments without live blocks. A batch of puts
-    /// can fill several segments, so one step per batch would fall behind.
+    /// In a store with a size limit, runs a few extra compaction steps to remove segments without live blocks. One
+    /// batch of puts can fill several segments, so a single step per batch wouldn't keep up.
     pub(crate) fn remove_dead(&mut self) -> Result<(), WriteError> {
         for _ in 0..DEAD_STEPS_MAX {
             let next = self.compaction.as_ref().map(|emptied| emptied.segment);
@@ -82,7 +83,8 @@ impl Segments {
             self.roll_if_outgrown(0)?;
         }
         if self.more_files == FileHandleAvailability::Refused {
-            // The copies would make the active segment exceed its limits even further.
+            // No new segment file can be opened, so skip this step: the copied records would push the active segment
+            // even further past its limits.
             return Ok(());
         }
         let emptied = match self.compaction.take() {
@@ -108,8 +110,8 @@ impl Segments {
                     emptied.left.push_front(entry);
                     break;
                 }
-                // The file was removed, so its other records must be copied now, without waiting for this block's
-                // repair.
+                // The segment's file has been deleted, so skip the unreadable block and copy the remaining records now,
+                // instead of waiting until the block is repaired.
                 RecordCompactionOutcome::Unreadable(_) if self.reader.files().is_missing(emptied.segment) => {}
                 RecordCompactionOutcome::Unreadable(multihash) => unreadable = Some(multihash),
             }
@@ -124,11 +126,12 @@ impl Segments {
         Ok(())
     }
 
-    /// Chooses a segment and lists its records. If the list can't be read, the segment is excluded from compaction
-    /// instead.
+    /// Chooses the next segment to compact, and lists its records. If they can't be listed, excludes the segment from
+    /// compaction instead.
     fn next_to_empty(&mut self, threshold: CompactionThreshold) -> Result<Option<CompactionSource>, StoreFailure> {
         let Some(segment) = self.worth_emptying(threshold) else { return Ok(None) };
-        // A compaction that stops halfway would delay the removal of completely dead segments.
+        // Reserve space for the copies before starting. A compaction that stalled halfway would delay the removal of
+        // segments without live blocks, which needs no space.
         let live_bytes = self.space.usage(segment).map_or(0, |usage| usage.live_bytes);
         let is_active = segment == self.active.number();
         if (is_active || live_bytes > 0) && !self.find_space(live_bytes.min(self.options.extent_bytes))? {
@@ -160,15 +163,15 @@ impl Segments {
         Ok(self.space_to_compact == SpaceCheck::Expected)
     }
 
-    /// Excludes a segment from compaction because the block `damaged` is corrupt, or with `None`, because unknown
-    /// blocks are.
+    /// Excludes a damaged segment from compaction, and logs a warning. `damaged` is the corrupt block, or `None` if the
+    /// affected blocks are unknown.
     fn hold(&mut self, segment: u64, damaged: Option<Multihash>) {
         let block = damaged.map(tracing::field::display);
         warn!(segment, block, "segment_not_compacted_for_damage");
         self.space.hold(segment, damaged);
     }
 
-    /// The segment with the largest share of dead bytes, if the share is large enough.
+    /// Returns the segment with the largest share of dead bytes, if that share is large enough to compact it.
     fn worth_emptying(&self, threshold: CompactionThreshold) -> Option<u64> {
         let live_bytes = self.space.live_bytes();
         let file_bytes = self.file_bytes();
@@ -177,7 +180,8 @@ impl Segments {
             (CompactionThreshold::Lazy, Some(size_limit)) if size_limit.is_pressing(live_bytes, file_bytes) => {
                 THOROUGH_PERCENT
             }
-            // The oldest blocks are deleted first, so the rest of a half-dead segment will soon be deleted too.
+            // Compact only completely dead segments. A store with a size limit is used as a cache that deletes its
+            // oldest blocks first, so the rest of a half-dead segment will soon be deleted too.
             (CompactionThreshold::Lazy, Some(_)) if self.space.sealed_bytes() / 2 < live_bytes => 100,
             (CompactionThreshold::Lazy, _) => 50,
         };
@@ -186,8 +190,8 @@ impl Segments {
         self.space.worth_emptying(least_percent, active)
     }
 
-    /// Lists the records of a sealed segment. `None` if a part can't be read: the part might hold a live tombstone, and
-    /// its loss would go unnoticed.
+    /// Lists the records of a sealed segment. Returns `None` if part of the segment can't be read: that part might
+    /// contain a live tombstone, which compaction would silently drop.
     pub(crate) fn enumerate(
         &self,
         segment: u64,
@@ -205,14 +209,14 @@ impl Segments {
             match found {
                 ScannedRegion::Record { entry, .. } => left.push_back(entry),
                 ScannedRegion::Gap(range) if range.start < records_end => return Ok(None),
-                // The remains of the footer.
+                // A gap after the last record is just the damaged footer, so no record is lost.
                 ScannedRegion::Gap(_) => {}
             }
         }
         Ok(Some(CompactionSource { segment, mark, file, left }))
     }
 
-    /// Copies a record if it is live and readable.
+    /// Copies one record of the segment under compaction to the active segment, if the record is live and readable.
     fn carry(
         &mut self,
         batch: &mut IndexBatch,
@@ -252,7 +256,8 @@ impl Segments {
         }
     }
 
-    /// Whether a rebuild of the index might bring the block back without its tombstone in `segment`.
+    /// Whether the block's tombstone in `segment` is still needed, because without it an index rebuild might resurrect
+    /// the deleted block.
     fn is_tombstone_live(
         &self,
         batch: &mut IndexBatch,
@@ -297,11 +302,12 @@ impl Segments {
         Ok(None)
     }
 
-    /// Removes a segment without live records, once the index is durable. The copies are synced already.
+    /// Finishes a compaction: flushes the index, then deletes the emptied segment's file. The copied records must
+    /// already be synced.
     fn conclude(&mut self, segment: u64) -> Result<IndexFlushOutcome, StoreFailure> {
         if self.space.usage(segment).is_some_and(|usage| usage.live_bytes > 0) {
-            // According to the index, the segment still has blocks, though neither footer nor scan found them. The
-            // blocks stay damaged, not absent.
+            // The index still points to blocks in this segment that neither its footer nor a scan found. Keep the
+            // segment, so that these blocks are reported as damaged rather than absent.
             self.hold(segment, None);
             return Ok(IndexFlushOutcome::Now);
         }
@@ -335,13 +341,14 @@ enum RecordCompactionOutcome {
 /// The most records that one step examines before waiting writes get to run. Each record, even a dead one, costs up to
 /// two index lookups.
 const STEP_RECORDS_MAX: usize = 512;
-/// The most extra steps on segments without live blocks before waiting writes get to run.
+/// The maximum number of extra compaction steps that `remove_dead` runs before waiting writes get to run.
 const DEAD_STEPS_MAX: usize = 16;
-/// How often compaction tries to read a body.
+/// The maximum number of attempts that compaction makes to read a record's body.
 const READS_MAX: usize = 2;
 
-/// The share of dead bytes at which a thorough compaction begins.
+/// The minimum percentage of dead bytes in a segment for `CompactionThreshold::Thorough` to compact it.
 const THOROUGH_PERCENT: u64 = 10;
 
-// Padding counts as dead. With more padding, compaction would copy the same blocks for ever.
+// Page padding counts as dead bytes, so it must stay below the compaction threshold. Otherwise compaction would copy
+// the same blocks forever.
 const _: () = assert!(THOROUGH_PERCENT * crate::active::BATCH_PER_PADDING_MIN > 100);

@@ -11,7 +11,8 @@ use crate::format::{FooterEntry, RecordMagic};
 pub(crate) struct CompactionSource {
     pub(crate) segment: u64,
     pub(crate) mark: RecordMagic,
-    /// Stays open until the segment is emptied, so that too many open files can't prevent the copying.
+    /// The segment's file. It stays open during the whole compaction, so that reaching the open file limit can't
+    /// prevent reading it.
     pub(crate) file: Arc<dyn DiskFile>,
     pub(crate) left: VecDeque<FooterEntry>,
 }

@@ -10,7 +10,7 @@ use blockraft_blocks::WriteError;
 pub(crate) struct StoreFailure {
     pub(crate) attempt: String,
     pub(crate) source: io::Error,
-    /// Whether the index failed, and not a segment.
+    /// Whether the failed operation was on the index rather than on a segment file.
     pub(crate) is_of_index: bool,
 }
 
@@ -20,7 +20,7 @@ impl StoreFailure {
         move |source| Self { attempt: attempt().into(), source, is_of_index: false }
     }
 
-    /// Returns a `map_err` closure for a failed index operation, which `verb` names.
+    /// Returns a `map_err` closure for a failed index operation. `verb` describes the operation, such as "read".
     pub(crate) fn of_index(verb: &'static str) -> impl FnOnce(io::Error) -> Self {
         move |source| Self { attempt: format!("{verb} the block index"), source, is_of_index: true }
     }

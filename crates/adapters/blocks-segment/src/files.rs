@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use crate::active::{file_name, segment_of};
 use crate::disk::{Disk, DiskFile, are_too_many_open};
 
-/// All segments, with the open files of some.
+/// The set of existing segments, with an LRU cache of their open files.
 #[derive(Debug)]
 pub(crate) struct SegmentFiles {
     disk: Arc<dyn Disk>,
@@ -23,8 +23,8 @@ pub(crate) struct SegmentFiles {
 struct OpenFileCache {
     /// Every segment with a readable header, and its file if open.
     segments: BTreeMap<u64, Option<OpenFile>>,
-    /// The segments with open files, by the number of their last use. The same segments have an open file in
-    /// `segments`.
+    /// The LRU order: maps the sequence number of a file's last use to its segment. Contains exactly the segments that
+    /// have an open file in `segments`.
     by_use: BTreeMap<u64, u64>,
     uses: u64,
 }
@@ -56,7 +56,8 @@ impl SegmentFiles {
     }
 
     pub(crate) fn is_missing(&self, segment: u64) -> bool {
-        // The order of the checks matters: compaction forgets a segment before it removes the file.
+        // Check the file first and the segment set second. Compaction removes a segment from the set before it deletes
+        // the file, so in this order a compacted segment is never reported as missing.
         self.disk.open(&file_name(segment)).is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
             && self.contains(segment)
     }
@@ -67,7 +68,8 @@ impl SegmentFiles {
         self.keep(segment, file);
     }
 
-    /// Forgets a segment. Callers that hold its file can continue to read.
+    /// Removes a segment from the set and closes its cached file. Callers that still have a handle can continue to
+    /// read.
     pub(crate) fn remove(&self, segment: u64) {
         let mut state = self.state.lock();
         let closed = state.close(segment);
@@ -88,15 +90,15 @@ impl SegmentFiles {
         Ok(file)
     }
 
-    /// Creates the file of the segment after `last`. Fails if too few further files could be opened to flush the index
-    /// when the segment begins.
+    /// Creates the file for segment number `last + 1`. Fails if that would leave too few file descriptors for the index
+    /// flush that follows the start of a new segment.
     pub(crate) fn create_after(&self, last: u64) -> io::Result<Arc<dyn DiskFile>> {
         let _spare = unless_missing(self.open_spare(last))?;
         self.open_evicting(|| self.disk.create(&file_name(last + 1)))
     }
 
-    /// Opens the file of `segment` as many times as an index flush needs file descriptors. Closing these files frees
-    /// the descriptors for the index.
+    /// Reserves enough file descriptors for an index flush, by opening the file of `segment` several times. Dropping
+    /// the result frees the descriptors for the index to use.
     pub(crate) fn open_spare(&self, segment: u64) -> io::Result<Vec<Arc<dyn DiskFile>>> {
         (0..SPARE_FILES).map(|_| self.open_evicting(|| self.disk.open(&file_name(segment)))).collect()
     }
@@ -111,7 +113,7 @@ impl SegmentFiles {
         }
     }
 
-    /// Closes the least recently used file, and returns whether a file was open.
+    /// Closes the least recently used file. Returns false if no file was open.
     fn close_oldest(&self) -> bool {
         let closed = self.state.lock().close_oldest();
         closed.is_some()
@@ -130,7 +132,7 @@ impl SegmentFiles {
 }
 
 impl OpenFileCache {
-    /// The file of a segment if open, marked as used.
+    /// Returns the segment's file if it is open, and marks it as most recently used.
     fn touch(&mut self, segment: u64) -> io::Result<Option<Arc<dyn DiskFile>>> {
         let Some(open) = self.segments.get_mut(&segment).ok_or(io::ErrorKind::NotFound)? else { return Ok(None) };
         self.by_use.remove(&open.last_use);
@@ -141,7 +143,7 @@ impl OpenFileCache {
     }
 
     fn keep(&mut self, segment: u64, file: Arc<dyn DiskFile>) {
-        // The segment may have been removed while its file was being opened.
+        // Cache the file only if the segment still exists: it may have been removed while the file was being opened.
         if let Some(slot) = self.segments.get_mut(&segment) {
             self.uses += 1;
             *slot = Some(OpenFile { file, last_use: self.uses });
@@ -169,5 +171,6 @@ pub(crate) fn unless_missing<T>(result: io::Result<T>) -> io::Result<Option<T>> 
     }
 }
 
-/// How many files RocksDB may open at once to write a table of the index, with some to spare.
+/// The number of file descriptors needed for an index flush: as many files as RocksDB may open at once to write an SST
+/// file, plus a margin.
 const SPARE_FILES: usize = 8;

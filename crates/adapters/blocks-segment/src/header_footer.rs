@@ -10,10 +10,10 @@ use crate::format::segment::{DecodedSegmentHeader, RECORDS_FROM};
 use crate::format::{FooterEntry, RecordKind, RecordMagic, SegmentHeader, SegmentTrailer};
 use crate::scan::read_or_zero;
 
-/// A sealed segment's table.
+/// The decoded footer of a sealed segment, which lists its records.
 pub(crate) struct SealedSegmentFooter {
     pub(crate) entries: Vec<FooterEntry>,
-    /// Where the records end.
+    /// The file offset of the end of the last record.
     pub(crate) tail: u64,
 }
 
@@ -25,14 +25,15 @@ pub(crate) fn read_header(file: &dyn DiskFile) -> io::Result<Option<SegmentHeade
     })
 }
 
-/// The header of a segment file, in any version or damaged.
+/// Reads the header of a segment file. Unlike `read_header`, distinguishes a damaged header from one of an unknown
+/// version.
 pub(crate) fn read_any_header(file: &dyn DiskFile) -> io::Result<DecodedSegmentHeader> {
     let mut bytes = vec![0; RECORDS_FROM as usize];
     let read = read_or_zero(file, &mut bytes, 0)?;
     Ok(SegmentHeader::decode(bytes.get(..read).unwrap_or_default()))
 }
 
-/// The trailer of a sealed segment, if intact and if the file has kept its length.
+/// Reads the trailer of a sealed segment. Returns `None` if the trailer is damaged or doesn't match the file's length.
 pub(crate) fn read_trailer(file: &dyn DiskFile, mark: RecordMagic) -> io::Result<Option<SegmentTrailer>> {
     let file_bytes = file.length()?;
     let Some(trailer_from) = file_bytes.checked_sub(TRAILER_BYTES as u64) else { return Ok(None) };

@@ -1,9 +1,10 @@
 //! The location of each block, kept in a [`Table`] that can always be rebuilt from the segments.
 //!
-//! A row is written only for a durable record. The same batch also stores a checkpoint, the position up to which the
-//! segments are indexed, so that after a crash exactly the later records are replayed.
+//! A block is added to the index only once its record is durable. The same batch also stores a checkpoint, the position
+//! up to which the segments are indexed, so that after a crash exactly the later records are replayed.
 //!
-//! A block with dead records has a second row, its [`DeadRecords`], which determines how long its tombstone is needed.
+//! A block with dead records (deleted or superseded copies) has a second entry, its [`DeadRecords`], which determines
+//! how long its tombstone is needed.
 
 use std::io;
 use std::sync::Arc;
@@ -29,7 +30,7 @@ pub(crate) struct BlockLocation {
     pub(crate) length: u32,
 }
 
-/// A position in the sequence of all records.
+/// A position in the store: a segment number and an offset in that segment. Positions sort in write order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct RecordPosition {
     pub(crate) segment: u64,
@@ -39,9 +40,9 @@ pub(crate) struct RecordPosition {
 /// The position up to which the segments are indexed, and the number of indexed blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct IndexCheckpoint {
-    /// The table holds all records before this position.
+    /// All records before this position have been applied to the index.
     pub(crate) up_to: RecordPosition,
-    /// How many blocks the table knows.
+    /// The number of blocks in the index.
     pub(crate) blocks: u64,
 }
 
@@ -52,22 +53,23 @@ pub(crate) struct SegmentUsage {
     pub(crate) live_bytes: u64,
     /// Bytes of tombstones.
     pub(crate) tombstone_bytes: u64,
-    /// Bytes of the tombstones to which a `DeadRecords` row points.
+    /// Bytes of the tombstones that are still needed, because a block's `DeadRecords` entry refers to them.
     pub(crate) needed_tombstone_bytes: u64,
     pub(crate) tracking: DeadRecordTracking,
 }
 
-/// Whether the `DeadRecords` rows list all dead block records of a segment. If not, any tombstone in a later segment
-/// may be needed.
+/// Whether the index's `DeadRecords` entries list all dead block records of a segment, and if not, why. If they don't,
+/// any tombstone in a later segment may still be needed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum DeadRecordTracking {
     #[default]
     Complete = 0,
-    /// Compaction has begun. The records that it has examined are no longer listed in `DeadRecords` rows.
+    /// The segment is being compacted. The records that compaction has already examined are no longer listed in the
+    /// index's `DeadRecords` entries.
     Emptying = 1,
     /// Part of the segment was damaged when the segment was indexed.
     Gaps = 2,
-    /// The segment was indexed with index version 1, which had no `DeadRecords` rows.
+    /// The segment was indexed with index version 1, which didn't track dead records.
     Unlisted = 3,
     /// The index may lack live records, because of a read error or a lost header. The segment is read again whenever
     /// the store is opened.
@@ -80,10 +82,11 @@ impl DeadRecordTracking {
     }
 }
 
-/// The dead records of a block. Without a later record or tombstone, an index rebuild would treat them as live.
+/// Where a block's dead (deleted or superseded) records are. An index rebuild would treat such a record as live, unless
+/// a later record or tombstone of the block exists.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DeadRecords {
-    /// The segments with dead records. If there are none, no row is stored.
+    /// The segments that contain dead records of the block. If this is empty, the index stores no entry.
     pub(crate) segments: SmallVec<u64, 2>,
     /// The segment that got the block's latest tombstone. `None` if `segments` is empty.
     pub(crate) tombstone: Option<u64>,
@@ -101,7 +104,7 @@ impl BlockIndex {
         Self { table, health: None }
     }
 
-    /// An index that reports undecodable rows to `health`.
+    /// Creates an index that marks `health` as damaged when it can't decode an entry.
     pub(crate) fn watched(table: Arc<dyn Table>, health: Arc<DatabaseHealth>) -> Self {
         Self { table, health: Some(health) }
     }
@@ -111,7 +114,7 @@ impl BlockIndex {
         value.map(|value| decode_location(&value).ok_or_else(|| self.damaged("row"))).transpose()
     }
 
-    /// As [`get`](Self::get), for each block.
+    /// Looks up the locations of several blocks at once, like [`get`](Self::get).
     pub(crate) fn get_many(&self, multihashes: &[Multihash]) -> io::Result<Vec<Option<BlockLocation>>> {
         let mut keys = KeyList::with_capacity(multihashes.len());
         multihashes.iter().for_each(|multihash| keys.push(&[ROW], multihash.as_bytes()));
@@ -135,7 +138,7 @@ impl BlockIndex {
         rows.iter().map(|(key, value)| decode_row(key, value).ok_or_else(|| self.damaged("row"))).collect()
     }
 
-    /// `None` if the table is new, or was written in a later version.
+    /// Reads the stored checkpoint. Returns `None` if the index is new, or was written in a later format version.
     pub(crate) fn checkpoint(&self) -> io::Result<Option<IndexCheckpoint>> {
         let value = self.table.get(&[CHECKPOINT]).map_err(|error| io_error(error.source))?;
         Ok(value.and_then(|value| decode_checkpoint(&value)))
@@ -237,7 +240,8 @@ fn decode_row(key: &[u8], value: &[u8]) -> Option<(Multihash, BlockLocation)> {
     Some((Multihash::from_bytes(key.get(1..)?).ok()?, decode_location(value)?))
 }
 
-/// Segments are numbered from 1, so 0 stands for no tombstone.
+/// Encodes the tombstone's segment number (0 for none, since segments are numbered from 1), followed by the segments
+/// with dead records. Returns `None` if there are no such segments.
 fn encode_dead_records(dead_records: &DeadRecords) -> Option<Vec<u8>> {
     let numbers = [dead_records.tombstone.unwrap_or(0)].into_iter().chain(dead_records.segments.iter().copied());
     (!dead_records.segments.is_empty()).then(|| numbers.flat_map(u64::to_le_bytes).collect())
@@ -258,7 +262,7 @@ fn decode_usage(key: &[u8], value: &[u8]) -> Option<(u64, SegmentUsage)> {
     let segment = u64::from_be_bytes(key.get(1..)?.try_into().ok()?);
     let (live, tombstones, needed, code) = match value.as_chunks::<8>() {
         (&[live, tombstones, needed], &[code]) => (live, tombstones, needed, code),
-        // A row of version 1.
+        // Index version 1 stored only the first two counters.
         (&[live, tombstones], []) => (live, tombstones, [0; 8], DeadRecordTracking::Unlisted as u8),
         _ => return None,
     };
@@ -292,10 +296,11 @@ fn decode_checkpoint(value: &[u8]) -> Option<IndexCheckpoint> {
     (1..=VERSION).contains(&u16::from_le_bytes(*version)).then_some(IndexCheckpoint { up_to, blocks })
 }
 
-/// Version 1 is upgraded in place. A later version is not read but rebuilt.
+/// The index format version. An index of version 1 is upgraded in place; one of a later version is discarded and
+/// rebuilt.
 const VERSION: u16 = 2;
 
-// The first byte of a key. It groups the keys by kind.
+// Key prefixes: the first byte of an index key identifies the kind of entry.
 const CHECKPOINT: u8 = b'c';
 const DEAD_RECORDS: u8 = b'g';
 const ROW: u8 = b'm';

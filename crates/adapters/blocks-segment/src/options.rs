@@ -13,9 +13,10 @@ pub struct Options {
     /// segment exceeds this size only if it holds a single larger block, or if deletes are appended while no more files
     /// can be opened. 64 KiB to 1 GiB; 256 MiB by default.
     pub segment_bytes_max: u64,
-    /// The most records in a segment, which limits the memory for building its footer. At least 16; 65,536 by default.
+    /// The maximum number of records in a segment, which limits the memory used for building its footer. At least 16;
+    /// 65,536 by default.
     pub segment_records_max: usize,
-    /// Space is reserved from the file system in pieces of this size; 32 MiB by default.
+    /// The size of the extents in which segment files are preallocated; 32 MiB by default.
     pub extent_bytes: u64,
     /// Puts are refused if they would leave less than this free. Deletes and compaction may use the reserve, and so may
     /// other writers on the same file system, such as the log. To compact on a full disk, the store needs a reserve
@@ -63,7 +64,7 @@ impl Default for OpenFileLimits {
     /// Uses a share of the process's current limit on open files: a quarter for segments, but at most 4,096, and an
     /// eighth for the index, but at most 1,024.
     fn default() -> Self {
-        // Windows has no such limit.
+        // Windows has no per-process limit on open files.
         #[cfg(windows)]
         let granted = usize::MAX;
         #[cfg(unix)]
@@ -108,8 +109,8 @@ impl Default for Options {
     }
 }
 
-/// More open files wouldn't make reads noticeably faster.
+/// The upper limit for the default number of open segment files. More wouldn't make reads noticeably faster.
 const SEGMENTS_MAX: usize = 4_096;
 
-/// Enough for 64 GiB of index files.
+/// The upper limit for the default number of open index files, which is enough for an index of 64 GiB.
 const INDEX_MAX: usize = 1_024;

@@ -25,11 +25,12 @@ pub struct SegmentReader {
     damaged: Mutex<HashMap<Multihash, BlockLocation>>,
     /// The ranges without readable records that recovery found, as a map from start position to end offset.
     lost: OnceLock<BTreeMap<RecordPosition, u64>>,
-    /// How many damaged blocks reads have found in each segment.
+    /// Maps each segment to the number of damaged blocks that reads have found in it. Used to limit the number of
+    /// warnings.
     findings: Mutex<HashMap<u64, u64>>,
 }
 
-/// The beginning of a block's record.
+/// The location, checksum and first body bytes of a block's record.
 struct RecordStart {
     location: BlockLocation,
     /// The checksum of the whole body.
@@ -48,8 +49,8 @@ impl SegmentReader {
 
     /// Reads a block and verifies it.
     ///
-    /// If the copy can't be read or has other bytes, the index is asked again, since compaction may have moved the
-    /// block meanwhile. Only then is the block reported as damaged.
+    /// If the stored bytes can't be read or don't match the hash, the block is looked up in the index again, since
+    /// compaction may have moved the block meanwhile. Only then is the block reported as damaged.
     ///
     /// # Errors
     ///
@@ -72,7 +73,7 @@ impl SegmentReader {
         }
     }
 
-    /// Reads a block, verified only by the checksum stored with it; `None` without an intact copy.
+    /// Reads a block and verifies its stored checksum, but not its hash. Returns `None` if there is no intact copy.
     ///
     /// # Errors
     ///
@@ -122,7 +123,8 @@ impl SegmentReader {
         Ok(Some(RecordStart { location, checksum: header.body_crc, first_bytes }))
     }
 
-    /// Reads the stored copy of `block`, and tells whether the copy is intact. Only a differing copy is hashed.
+    /// Reads the stored copy of `block`, and returns whether that copy is intact. The copy is hashed only if it differs
+    /// from `block`.
     pub(crate) fn has_intact(&self, block: &VouchedBlock) -> bool {
         matches!(self.get_vouched(block.multihash()), Ok(Some(copy)) if copy.bytes() == block.bytes())
             || matches!(self.get(block.multihash()), Ok(Lookup::Present(_)))
@@ -140,7 +142,8 @@ impl SegmentReader {
             if !self.is_damaged(multihash, &location) {
                 return Ok(Some(location.length));
             }
-            // Compaction may have moved the block just now.
+            // Give up only if a second lookup returns the same location: compaction may have just moved the block and
+            // removed its old segment.
             if tried == Some(location) {
                 return Ok(None);
             }
@@ -148,7 +151,7 @@ impl SegmentReader {
         }
     }
 
-    /// A page of the listing.
+    /// Lists up to `limit` stored blocks whose multihashes follow `after`.
     ///
     /// # Errors
     ///
@@ -160,7 +163,7 @@ impl SegmentReader {
         Ok(Page::cut(listed, limit))
     }
 
-    /// Whether the index's entry for a block is known to be useless: the copy is damaged, or its bytes are lost.
+    /// Whether the block's record at `location` is already known to be damaged or lost. Doesn't read the record.
     pub(crate) fn is_damaged(&self, multihash: &Multihash, location: &BlockLocation) -> bool {
         self.damaged.lock().get(multihash) == Some(location)
             || !self.files.contains(location.segment)
@@ -174,7 +177,7 @@ impl SegmentReader {
         nearest.is_some_and(|(from, to)| from.segment == segment && offset < *to)
     }
 
-    /// Sets the ranges without readable records. Called once, at the end of recovery.
+    /// Sets the segment ranges in which recovery found no readable records. Called once, at the end of recovery.
     pub(crate) fn set_lost(&self, lost: BTreeMap<RecordPosition, u64>) {
         self.lost.get_or_init(|| lost);
     }
@@ -185,18 +188,20 @@ impl SegmentReader {
         self.damaged.lock().len()
     }
 
-    /// Removes and returns the known damaged copies, to pass them to another reader of the same segments.
+    /// Removes and returns the locations of the blocks known to be damaged, so that they can be passed to a new reader
+    /// after an index rebuild.
     pub(crate) fn take_damaged(&self) -> HashMap<Multihash, BlockLocation> {
         core::mem::take(&mut self.damaged.lock())
     }
 
-    /// Remembers a damaged copy, and returns whether the damage is new.
+    /// Marks the block's record at `location` as damaged. Returns true if it was newly marked.
     pub(crate) fn remember_damaged(&self, multihash: Multihash, location: BlockLocation) -> bool {
         let mut damaged = self.damaged.lock();
         damaged.len() < DAMAGED_MAX && damaged.insert(multihash, location) != Some(location)
     }
 
-    /// Forgets the damage of a block that was moved or deleted, unless the damage is in the new copy.
+    /// Clears the damaged mark of a block that was moved to `to` or deleted (`None`), unless the mark is for the new
+    /// location.
     pub(crate) fn moved(&self, multihash: &Multihash, to: Option<&BlockLocation>) {
         let mut damaged = self.damaged.lock();
         if damaged.get(multihash).is_some_and(|known| Some(known) != to) {
@@ -204,7 +209,8 @@ impl SegmentReader {
         }
     }
 
-    /// Warns of a segment's first damaged block, and whenever their number has doubled: a lost segment has thousands.
+    /// Logs a warning for a segment's first damaged block, and again each time the count doubles, because a lost
+    /// segment has thousands of them.
     fn warn_of_damage(&self, block: &Multihash, segment: u64) {
         let mut findings = self.findings.lock();
         if findings.len() >= DAMAGED_MAX {
@@ -217,7 +223,7 @@ impl SegmentReader {
         }
     }
 
-    /// `None` if the copy can't be read or has other bytes.
+    /// Reads the block at `location` and verifies its hash. Returns `None` if it can't be read or doesn't match.
     fn read(&self, multihash: &Multihash, location: &BlockLocation) -> Result<Option<Block>, ReadError> {
         // Verifying the hash is a stronger check than the record's checksum.
         Ok(self.read_body(multihash, location)?.and_then(|bytes| Block::verify(*multihash, bytes).ok()))
@@ -229,22 +235,24 @@ impl SegmentReader {
         self.read_at(location, from, location.length as usize)
     }
 
-    /// Reads `length` bytes of the record's segment; `None` if they can't be read.
+    /// Reads `length` bytes at offset `from` of the segment that `location` is in. Returns `None` if they can't be
+    /// read.
     fn read_at(&self, location: &BlockLocation, from: u64, length: usize) -> Result<Option<Vec<u8>>, ReadError> {
         let bytes = self.file_of(location)?.and_then(|file| file.read_to_vec_at(length, from).ok());
         Ok(bytes.filter(|bytes| bytes.len() == length))
     }
 
-    /// Fills `buffer` from the record's segment; false if the bytes can't be read.
+    /// Fills `buffer` from offset `from` of the segment that `location` is in. Returns false if the bytes can't be
+    /// read.
     fn read_into(&self, location: &BlockLocation, from: u64, buffer: &mut [u8]) -> Result<bool, ReadError> {
         let Some(file) = self.file_of(location)? else { return Ok(false) };
         Ok(file.read_at(buffer, from).is_ok_and(|read| read == buffer.len()))
     }
 
-    /// The record's segment; `None` if it can't be opened.
+    /// Opens the file of the segment that `location` is in. Returns `None` if it can't be opened.
     fn file_of(&self, location: &BlockLocation) -> Result<Option<Arc<dyn DiskFile>>, ReadError> {
         match self.files.open(location.segment) {
-            // Reaching the limit on open files doesn't indicate damage.
+            // Too many open files doesn't mean that the block is damaged, so return an error instead of `None`.
             Err(error) if are_too_many_open(&error) => {
                 let attempt = format!("open segment {}", location.segment);
                 Err(ReadError::Failed { attempt, source: Arc::new(error) })
@@ -253,7 +261,8 @@ impl SegmentReader {
         }
     }
 
-    /// Forgets damage in a copy that can be read again: the disk had failed for a while.
+    /// Clears a block's damaged mark after its record was read successfully, which means that the disk failure was
+    /// temporary.
     fn forget_damage(&self, multihash: &Multihash, location: &BlockLocation) {
         let mut damaged = self.damaged.lock();
         if damaged.get(multihash) == Some(location) {
@@ -266,9 +275,9 @@ pub(crate) fn index_failed(error: io::Error) -> ReadError {
     ReadError::Failed { attempt: "read the block index".to_owned(), source: Arc::new(error) }
 }
 
-/// How many damaged blocks are remembered. Further ones are still reported as damaged by a read, but as present
-/// by a stat. A disk with so much damage should be replaced.
+/// The maximum number of blocks that are marked as damaged in memory. Further ones are still reported as damaged by
+/// `get`, but as present by `stat`. A disk with so much damage should be replaced.
 const DAMAGED_MAX: usize = 65_536;
 
-/// How many bytes a check of a copy reads at once.
+/// The number of bytes that `is_intact` reads at a time.
 const PIECE_BYTES: usize = 96 << 10;

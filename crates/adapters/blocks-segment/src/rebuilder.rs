@@ -21,7 +21,7 @@ use crate::recovery::OpenError;
 use crate::segments::Segments;
 use crate::table::{MemoryTable, RocksTable};
 
-/// Opens the segments of a disk with their index in RocksDB.
+/// Opens a store's segments together with their RocksDB index, and rebuilds the index if it is damaged.
 pub(crate) struct IndexRebuilder {
     disk: Arc<dyn Disk>,
     health: Arc<DatabaseHealth>,
@@ -42,8 +42,8 @@ impl IndexRebuilder {
         }
     }
 
-    /// Reopens `segments` if their index is damaged, and returns whether they have a new index. A failed rebuild
-    /// poisons the store. So does a rebuild that misses records, because callers check for lost blocks only after they
+    /// Rebuilds the index of `segments` if it is damaged, and returns whether it was replaced. A failed rebuild poisons
+    /// the store. So does a rebuild that can't find all records, because callers check for lost blocks only when they
     /// open the store.
     pub(crate) fn rebuild(&mut self, segments: &mut Segments, reader: &SegmentReaderSlot) -> bool {
         if !self.health.is_damaged() || segments.is_poisoned_for_good {
@@ -56,8 +56,8 @@ impl IndexRebuilder {
             return false;
         };
         self.rebuilds_left = rebuilds_left;
-        // The database closes when its last handle is dropped. The placeholders are never used, because the segments
-        // are poisoned.
+        // Close the damaged database by dropping all handles to it. The placeholders that replace them are never used,
+        // because the store is poisoned at this point.
         *reader.0.write() = None;
         let damaged = segments.reader.take_damaged();
         segments.index = BlockIndex::new(Arc::new(MemoryTable::new()));
@@ -69,8 +69,8 @@ impl IndexRebuilder {
         let incomplete = incomplete_segments(segments, &rebuilt);
         if !incomplete.is_empty() {
             error!(incomplete_segments = ?incomplete, "block_index_not_rebuilt");
-            // The next recovery needs to know up to where the segments were synced. The store is poisoned whether or
-            // not the write succeeds.
+            // Save a checkpoint, so that the next recovery knows how far the segments were synced. Ignore errors: the
+            // store stays poisoned either way.
             let checkpoint = IndexCheckpoint { up_to: rebuilt.active.synced(), blocks: rebuilt.blocks };
             let _ = rebuilt.index.write([], [], [], checkpoint).and_then(|()| rebuilt.index.flush());
             return false;
@@ -121,7 +121,8 @@ fn incomplete_segments(before: &Segments, rebuilt: &Segments) -> BTreeSet<u64> {
         .collect()
 }
 
-/// The reader of a store. There is none during a rebuild, so that no read sees a half-built index.
+/// A shared slot for the store's current reader. It is empty during an index rebuild, so that no read sees a half-built
+/// index.
 #[derive(Clone, Debug)]
 pub(crate) struct SegmentReaderSlot(Arc<RwLock<Option<Arc<SegmentReader>>>>);
 
@@ -140,5 +141,6 @@ impl SegmentReaderSlot {
     }
 }
 
-/// Further damage poisons the store until it is opened anew: a failing disk must not keep it rebuilding for ever.
+/// The maximum number of index rebuilds while a store is open. Further damage poisons the store until it is reopened,
+/// so that a failing disk can't cause endless rebuilds.
 const REBUILDS_MAX: u32 = 8;

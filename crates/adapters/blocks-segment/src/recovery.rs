@@ -51,9 +51,9 @@ use crate::scan::{RecordBodyStatus, ScannedRegion, SegmentScan, scan};
 use crate::segments::{RecoveredSegmentParts, Segments};
 use crate::space::SpaceAccounting;
 
-/// Why a store didn't open.
+/// Why a store couldn't be opened.
 ///
-/// The attempt loses no stored block.
+/// A failed attempt to open a store never loses stored blocks.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum OpenError {
@@ -115,7 +115,8 @@ impl Segments {
         Self::open_synced(disk, BlockIndex::new(table), options, files, None)
     }
 
-    /// As [`open_bounded`](Self::open_bounded). No data before `synced` counts as torn.
+    /// Like [`open_bounded`](Self::open_bounded). Data before `synced` is known to be durable, so corruption there is
+    /// treated as damage rather than as a torn write.
     pub(crate) fn open_synced(
         disk: Arc<dyn Disk>,
         index: BlockIndex,
@@ -140,11 +141,12 @@ struct StoreRecovery {
     /// Records with damaged bodies, live or dead.
     damaged: Vec<(Multihash, BlockLocation)>,
     recovered: RecoveryReport,
-    /// The segments whose index rows were backfilled, each with its new tracking state.
+    /// The segments whose missing index entries this recovery has added, each with the tracking state that it gets when
+    /// recovery finishes.
     backfilled: Vec<(u64, DeadRecordTracking)>,
-    /// The segments in which read errors hide records, in order.
+    /// The segments in which persistent read errors may hide records, in ascending order.
     failing: Vec<u64>,
-    /// The file ends of the segments that have no footer and take no more records.
+    /// The end-of-file positions of the segments that have no footer and won't be appended to.
     ends: Vec<RecordPosition>,
 }
 
@@ -195,7 +197,7 @@ impl StoreRecovery {
         let highest = self.highest(&segments).max(synced.segment);
         let mut active = None;
         for (number, mark) in segments {
-            // The store may have more segments than files that may be open at once.
+            // Reopen each file when it is needed: the store may have more segments than it can keep open at once.
             let file = self.reader.files().open(number).map_err(StoreFailure::to(|| reading(number)))?;
             let segment = Segment { number, mark, file: RetryingFile::new(file) };
             let file_bytes = segment.file.length().map_err(StoreFailure::to(|| reading(number)))?;
@@ -244,8 +246,8 @@ impl StoreRecovery {
         }))
     }
 
-    /// The ranges without readable records: the gaps, and everything past the end of each file. New records will be
-    /// written from `tail` on.
+    /// Returns the ranges without readable records: the gaps that scans found, and everything past the end of each file
+    /// in `ends`. Gaps are cut off at `tail`, where new records will be written.
     fn lost_ranges(&self, tail: RecordPosition) -> BTreeMap<RecordPosition, u64> {
         let gaps = self.recovered.gaps.iter().map(|&DamagedRange { segment, offset, bytes }| {
             (RecordPosition { segment, offset }, RecordPosition { segment, offset: offset + bytes }.min(tail).offset)
@@ -253,7 +255,7 @@ impl StoreRecovery {
         gaps.chain(self.ends.iter().map(|end| (*end, u64::MAX))).collect()
     }
 
-    /// Whether a [replay](Self::replay) of the segment's table would add nothing to the index.
+    /// Whether the index already covers the segment, so that a [replay](Self::replay) of its footer would add nothing.
     fn is_indexed(&self, segment: u64) -> bool {
         segment < self.checkpoint.up_to.segment
             && self.backfilled.is_empty()
@@ -273,7 +275,8 @@ impl StoreRecovery {
             let name = file_name(number);
             let file = self.disk.open(&name).map_err(StoreFailure::to(|| reading(number)))?;
             if Some(number) == last {
-                // Every other segment was synced before its successor was created.
+                // Make sure that reads of the last segment return only what is on disk. Earlier segments don't need
+                // this, since each was synced before the next was created.
                 let synced = if self.checkpoint.up_to.segment == number { self.checkpoint.up_to.offset } else { 0 };
                 file.reconcile(synced).map_err(StoreFailure::to(|| format!("sync segment {number}")))?;
             }
@@ -288,7 +291,8 @@ impl StoreRecovery {
                     let is_torn =
                         Some(number) == last && file_bytes <= RECORDS_FROM && self.checkpoint.up_to.segment < number;
                     if is_torn {
-                        // The header is synced before the first record is written.
+                        // A crash interrupted the creation of this segment. Removing it loses nothing, because the
+                        // header is synced before the first record is written.
                         let remove = || format!("remove the unfinished segment {number}");
                         self.disk.remove(&name).map_err(StoreFailure::to(remove))?;
                         self.disk.sync_directory().map_err(StoreFailure::to(remove))?;
@@ -306,7 +310,8 @@ impl StoreRecovery {
         let unreadable = self.recovered.lost_segments.clone();
         for (segment, mut usage) in self.index.usages().map_err(StoreFailure::of_index("read"))? {
             if !self.reader.files().contains(segment) && !unreadable.contains(&segment) {
-                // The row of a removed segment may outlive a crash.
+                // A crash can leave a usage entry behind for a segment that was removed. Such a segment has no dead
+                // records left to track.
                 usage.tracking = DeadRecordTracking::Complete;
             }
             self.space.set_usage(segment, usage);
@@ -314,8 +319,8 @@ impl StoreRecovery {
         unreadable.into_iter().try_for_each(|segment| self.note_unread(RecordPosition { segment, offset: u64::MAX }))
     }
 
-    /// Marks a segment as `Unread` because of an unreadable range before `end`, unless the records there are already
-    /// indexed.
+    /// Marks the segment of `end` as `Unread`, given an unreadable range that ends there. Does nothing if the index
+    /// already covers that range.
     fn note_unread(&mut self, end: RecordPosition) -> Result<(), StoreFailure> {
         if end <= self.checkpoint.up_to {
             return Ok(());
@@ -333,10 +338,12 @@ impl StoreRecovery {
         batch.write(&mut self.space, &mut self.checkpoint.blocks, self.checkpoint.up_to).map(drop)
     }
 
-    /// Updates the tracking state of the segments that are now completely indexed. All records end at `tail`.
+    /// Updates the tracking state of the segments that are now completely indexed. `tail` is the end of the store's
+    /// last record.
     fn end_backfill(&mut self, tail: RecordPosition) -> Result<(), StoreFailure> {
         self.checkpoint.up_to = tail;
-        // Newest first: a change of the oldest untracked segment ranks all segments again.
+        // Go from newest to oldest: whenever the oldest incompletely tracked segment changes, the compaction priorities
+        // of all segments are recomputed.
         for (segment, tracking) in std::mem::take(&mut self.backfilled).into_iter().rev() {
             let lacks_tombstones = self.space.tracking(segment) == DeadRecordTracking::Unread
                 && self.failing.last().is_some_and(|failing| segment < *failing);
@@ -347,8 +354,8 @@ impl StoreRecovery {
         Ok(())
     }
 
-    /// Excludes segments with unread records from compaction, and also older tombstones, whose copies would delete
-    /// unread blocks.
+    /// Excludes segments with unread records from compaction. Also excludes older segments that contain tombstones: a
+    /// copied tombstone would come after the unread records, and delete their blocks.
     fn hold_unread(&mut self) {
         let is_held = |segment: &u64| {
             let usage = self.space.usage(*segment).unwrap_or_default();
@@ -372,7 +379,7 @@ impl StoreRecovery {
         listed.chain(indexed).max().unwrap_or_default()
     }
 
-    /// Replays a segment without a readable footer.
+    /// Scans a segment that has no readable footer, and adds its records to the index.
     fn replay_without_footer(&mut self, segment: &Segment) -> Result<(), OpenError> {
         let bodies_from = self.bodies_from(segment.number);
         let scanned =
@@ -380,7 +387,8 @@ impl StoreRecovery {
         self.replay_scanned(segment, scanned, RECORDS_FROM)
     }
 
-    /// Replays a segment that takes no more records, and leaves its file as it is. It was synced up to `covered` at least.
+    /// Adds the scanned records of a segment to the index, without changing its file. The segment won't be appended to,
+    /// and is known to have been synced at least up to offset `covered`.
     fn replay_scanned(&mut self, segment: &Segment, mut scanned: SegmentScan, covered: u64) -> Result<(), OpenError> {
         let synced = scanned.synced();
         if let Some(offset) = hidden_end(&segment.file, &scanned, synced) {
@@ -399,7 +407,8 @@ impl StoreRecovery {
                 && let Some(multihash) = entry.kind.multihash()
                 && self.index.get(multihash).map_err(StoreFailure::of_index("read"))?.is_some()
             {
-                // A copy that may be torn must not replace its original.
+                // This record may be a torn write, and the index already has another copy of the block. Keep that copy,
+                // and list this record as dead.
                 let mut batch = IndexBatch::new(&self.index);
                 batch.add_dead(multihash, segment.number)?;
                 self.write(batch)?;
@@ -412,7 +421,8 @@ impl StoreRecovery {
         self.replay(segment.number, &entries, tail)
     }
 
-    /// Recovers the last segment: finds and repairs its tail, and resumes appending. `None` if records are hidden or cut off.
+    /// Recovers the last segment: repairs its torn tail, and reopens it for appending. Returns `None` if it can't be
+    /// appended to, because read errors may hide records or the file has lost synced data.
     fn resume(&mut self, segment: Segment, synced: RecordPosition) -> Result<Option<ActiveSegment>, OpenError> {
         let Segment { number, mark, file } = segment;
         let resume = || format!("recover segment {number}");
@@ -457,7 +467,7 @@ impl StoreRecovery {
             file.truncate(tail).map_err(StoreFailure::to(resume))?;
         }
         if synced == RECORDS_FROM {
-            // Perhaps not even the header was synced.
+            // No record is known to be synced, so the segment header may not be durable either. Write it again.
             file.write_at(&SegmentHeader { number, mark }.encode(), 0).map_err(StoreFailure::to(resume))?;
         }
         // After a process crash, the file may hold unsynced data, which must be durable before it is indexed.
@@ -488,12 +498,14 @@ impl StoreRecovery {
         }
     }
 
-    /// Adds the records that the index lacks. The segment's records are all durable, and end at `tail`.
+    /// Adds those of a segment's records (`entries`) that the index lacks. The records must all be durable; the last
+    /// one ends at offset `tail`.
     fn replay(&mut self, segment: u64, entries: &[FooterEntry], tail: u64) -> Result<(), OpenError> {
         let is_covered = |entry: &FooterEntry| RecordPosition { segment, offset: entry.offset } < self.checkpoint.up_to;
         let (covered, mut entries) = entries.split_at(entries.partition_point(is_covered));
         if self.space.usage(segment).is_none() && covered.iter().any(|entry| entry.kind.multihash().is_some()) {
-            // The file was missing when the index was built.
+            // The index has no usage entry for this segment although its checkpoint is past these records, so the file
+            // was missing when the index was built. Mark the segment as needing to be indexed.
             self.set_tracking(segment, DeadRecordTracking::Unread)?;
         }
         let gap = self.recovered.gaps.last().filter(|gap| gap.segment == segment);
@@ -569,7 +581,8 @@ impl StoreRecovery {
     }
 }
 
-/// The end of the last range that a read error may have turned into a gap or a torn record.
+/// If reads of `file` have failed, returns the end offset of the last region that may look like a gap or a torn record
+/// only because of a read error.
 fn hidden_end(file: &RetryingFile, scanned: &SegmentScan, synced: u64) -> Option<u64> {
     let is_hidden = |found: &&ScannedRegion| match found {
         ScannedRegion::Record { entry, body, .. } => *body == RecordBodyStatus::Damaged && synced <= entry.offset,
@@ -582,7 +595,7 @@ fn hidden_end(file: &RetryingFile, scanned: &SegmentScan, synced: u64) -> Option
 fn rewrite(file: &dyn DiskFile, entry: &FooterEntry) -> io::Result<()> {
     let bytes = match entry.kind {
         RecordKind::Block(_) | RecordKind::Tombstone(_) => entry.kind.record_bytes(entry.length),
-        // The body of a void record may be unreadable.
+        // Rewrite only the header of a filler record: its body may be unreadable.
         RecordKind::Void => entry.kind.header_bytes(),
     };
     let mut record = vec![0; bytes as usize];
@@ -591,7 +604,7 @@ fn rewrite(file: &dyn DiskFile, entry: &FooterEntry) -> io::Result<()> {
     file.write_at(&record, entry.offset)
 }
 
-/// Turns a torn range into a void record, so that later scans skip it.
+/// Writes the header of a filler (`Void`) record over the start of a torn range, so that later scans skip the range.
 fn void(file: &dyn DiskFile, mark: RecordMagic, range: &std::ops::Range<u64>, synced: u64) -> io::Result<()> {
     let bytes = range.end - range.start;
     if bytes < FIXED_BYTES as u64 {
@@ -612,5 +625,5 @@ impl From<StoreFailure> for OpenError {
     }
 }
 
-/// How many records are added to the index in one batch.
+/// The maximum number of records that recovery adds to the index in one batch.
 const REPLAY_RECORDS: usize = 4_096;

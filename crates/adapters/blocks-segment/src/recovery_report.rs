@@ -4,21 +4,21 @@ use blockraft_blocks::Multihash;
 
 /// What recovery found when the store was opened.
 ///
-/// Replayed records and torn bytes are normal; everything else is damage.
+/// `replayed_records` and `torn_bytes` are normal after a crash; the other fields report damage.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct RecoveryReport {
-    /// Blocks with damaged records, among the records that had to be read. Fetch the blocks elsewhere and put them
-    /// again.
+    /// The blocks whose records were found damaged. Recovery checks only the records that it has to read. Fetch these
+    /// blocks from elsewhere and put them again.
     pub damaged: Vec<DamagedBlock>,
-    /// Ranges without readable headers, and synced data beyond the end of a file, where acknowledged records may be
-    /// lost.
+    /// The ranges in which acknowledged records may have been lost: those without readable record headers, and synced
+    /// data that is missing from the end of a file.
     pub gaps: Vec<DamagedRange>,
     /// Segments without a readable header, and missing segments that the index points into.
     pub lost_segments: Vec<u64>,
     /// How many records were missing from the index, and were added to it.
     pub replayed_records: u64,
-    /// How many unacknowledged bytes were cut off or voided.
+    /// The number of bytes of torn, unacknowledged writes that recovery truncated or replaced with filler records.
     pub torn_bytes: u64,
 }
 

@@ -12,8 +12,8 @@ use crate::failure::StoreFailure;
 use crate::segments::{FileHandleAvailability, Segments};
 
 impl Segments {
-    /// Copies the readable records of a missing segment, and gives up the rest. Without free space or file descriptors
-    /// for the copies, the segment stays missing.
+    /// Copies the readable records of a segment whose file was deleted to the active segment; unreadable records are
+    /// lost. If there is no free space or file descriptor for the copies, the segment stays missing.
     pub(crate) fn rescue(&mut self, segment: u64) -> Result<(), WriteError> {
         self.guarded(|segments| segments.try_rescue(segment))
     }
@@ -28,7 +28,7 @@ impl Segments {
         self.space_to_compact = SpaceCheck::Expected;
         let is_active = segment == self.active.number();
         let file = if is_active { Some(self.active.file().clone()) } else { self.reader.files().open(segment).ok() };
-        // Copies must not be written to a file that was deleted too.
+        // If the active segment's file was deleted too, start a new segment to receive the copies.
         if self.reader.files().is_missing(self.active.number()) {
             self.roll()?;
             if self.more_files == FileHandleAvailability::Refused {
@@ -36,7 +36,8 @@ impl Segments {
             }
         }
         if self.compaction.as_ref().is_none_or(|emptied| emptied.segment != segment) {
-            // This replaces any compaction of another segment, which is later resumed as after a restart.
+            // Compact the missing segment now. This interrupts any compaction of another segment, which resumes later,
+            // as it would after a restart.
             self.compaction = file.map(|file| self.enumerate(segment, file)).transpose()?.flatten();
         }
         while self.compaction.is_some() {

@@ -10,7 +10,7 @@ use crate::format::record::HEADER_BYTES_MAX;
 use crate::format::segment::RECORDS_FROM;
 use crate::format::{ALIGNMENT, FooterEntry, RecordHeader, RecordKind, RecordMagic};
 
-/// The contents of a segment, in the order of offsets.
+/// The result of scanning a segment: its records and gaps, ordered by offset.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SegmentScan {
     pub(crate) found: Vec<ScannedRegion>,
@@ -58,8 +58,9 @@ impl SegmentScan {
         claims.max().unwrap_or(RECORDS_FROM)
     }
 
-    /// The range that a file of `file_bytes` has lost at its end, if it was synced up to `synced`. A record whose body
-    /// wasn't read counts as synced. A torn write may leave the last record without its padding, which is no loss.
+    /// Returns the range of synced data that is missing from the end of the file, if any. The file is `file_bytes`
+    /// long, and was synced up to offset `synced`. A record whose body the scan skipped is assumed to have been synced.
+    /// Missing padding after the last record isn't a loss, since a torn write can cause that.
     pub(crate) fn lost_end(&self, file_bytes: u64, mut synced: u64) -> Option<Range<u64>> {
         let mut end = file_bytes.max(RECORDS_FROM);
         if let Some(last @ ScannedRegion::Record { entry, body, .. }) = self.found.last() {
@@ -74,7 +75,7 @@ impl SegmentScan {
     }
 }
 
-/// Scans the records of a segment. Bodies are read from `bodies_from` on.
+/// Scans the records of a segment. Only records at offset `bodies_from` or later have their bodies read and verified.
 pub(crate) fn scan(file: &dyn DiskFile, mark: RecordMagic, bodies_from: u64) -> io::Result<SegmentScan> {
     let file_bytes = file.length()?;
     let mut scanned = SegmentScan::default();
@@ -112,7 +113,8 @@ pub(crate) fn scan(file: &dyn DiskFile, mark: RecordMagic, bodies_from: u64) -> 
     Ok(scanned)
 }
 
-/// The intact records that one read at `from` yields. Errors and damage are left to the reads of single records.
+/// Reads one large buffer at offset `from`, and returns the consecutive intact records at its start. Stops at any error
+/// or damage, which the caller then handles record by record.
 fn read_ahead(file: &dyn DiskFile, mark: RecordMagic, from: u64, bodies_from: u64) -> Vec<ScannedRegion> {
     let mut window = vec![0; READ_AHEAD_BYTES];
     let read = file.read_at(&mut window, from).unwrap_or(0);
@@ -184,7 +186,8 @@ fn next_header(file: &dyn DiskFile, mark: RecordMagic, from: u64, file_bytes: u6
     Ok(file_bytes)
 }
 
-/// How much is read at once; a multiple of the alignment.
+/// The size of the buffer for checksumming a body or searching for the next record header. Must be a multiple of the
+/// record alignment.
 const WINDOW_BYTES: usize = 1 << 20;
 
 /// After this many small records in a row, a scan expects more of them, and reads ahead.

@@ -1,7 +1,7 @@
 //! All segments of a store, written in group commits.
 //!
-//! The code is the only writer of segments. It blocks, and has no thread, clock or queue of its own, so that a
-//! simulator runs exactly the production code.
+//! `Segments` is the only writer of segment files. Its calls block, and it has no thread, clock or queue of its own, so
+//! that a simulator runs exactly the production code.
 
 use std::sync::Arc;
 
@@ -30,13 +30,13 @@ use crate::status::Status;
 pub enum Write {
     /// Store a block.
     Put(Block),
-    /// Store a block, using up to half of the reserve if necessary.
+    /// Store a block, using up to half of the free space reserve (`Options::reserve_bytes`) if necessary.
     PutReserved(Block),
     /// Delete a block.
     Delete(Multihash),
 }
 
-/// A write in a batch, of a block that was hashed here or elsewhere.
+/// Like `Write`, but the block's hash may have been verified elsewhere instead of by this process.
 #[derive(Clone, Debug)]
 pub(crate) enum VouchedWrite {
     /// As [`Write::Put`].
@@ -67,7 +67,7 @@ pub enum Written {
     AlreadyPresent,
     /// The block was stored, and is deleted now.
     Deleted,
-    /// The block wasn't stored.
+    /// The block to delete wasn't in the store.
     Absent,
     /// The disk has no space for the block.
     Full {
@@ -78,7 +78,7 @@ pub enum Written {
     BeyondSizeLimit {
         /// The size limit minus the size of the files.
         free_bytes: u64,
-        /// How many bytes below the size limit the put may not use.
+        /// The part of the size limit, in bytes, that is reserved and not available to this put.
         reserve_bytes: u64,
     },
     /// The block needs a new segment, but too many files are open.
@@ -118,9 +118,9 @@ pub struct Segments {
 pub(crate) enum FileHandleAvailability {
     /// No attempt to open a file has failed lately.
     Allowed,
-    /// Too many were open just now.
+    /// Opening a file just failed because too many are open. No further attempt is made until the next write.
     Refused,
-    /// Too many were open earlier. The next attempt shows whether the condition has passed.
+    /// Opening a file failed earlier because too many were open. The next attempt will show whether that is still so.
     Doubtful,
 }
 
@@ -160,7 +160,7 @@ impl Segments {
         }
     }
 
-    /// The reading half, to be used from any thread.
+    /// Returns the store's reader, which can be used from any thread.
     #[must_use]
     pub fn reader(&self) -> Arc<SegmentReader> {
         self.reader.clone()
@@ -183,7 +183,8 @@ impl Segments {
         self.guarded(Self::flush_index).map(drop)
     }
 
-    /// Whether a put was refused for lack of space, and none was admitted since.
+    /// Whether the disk is short of space: a put was refused for that reason, and no ordinary put has stored a block
+    /// since.
     #[must_use]
     pub fn should_delay_put(&self) -> bool {
         self.tight
@@ -197,7 +198,7 @@ impl Segments {
         self.poisoned_by.is_some()
     }
 
-    /// Counters and sizes.
+    /// Returns the store's current statistics, such as its block count and space usage.
     #[must_use]
     pub fn status(&self) -> Status {
         let live_bytes = self.space.live_bytes();
@@ -240,9 +241,10 @@ impl Segments {
         batch.add_tombstone(multihash, location.segment)
     }
 
-    /// Appends a record to the active segment, or to a new segment if the active one is full. While too many files are
-    /// open for a new segment, tombstones and compaction's copies may make the active segment exceed its size limit.
-    /// The number of stored blocks limits the excess.
+    /// Appends a record to the active segment, or to a new segment if the active one is full. If no new segment can be
+    /// created because too many files are open, tombstones and compaction's copies are still appended, and may push the
+    /// active segment past its size limit. The excess is limited, since it can only come from blocks that are already
+    /// stored.
     pub(crate) fn append(
         &mut self,
         kind: RecordKind,
@@ -252,7 +254,7 @@ impl Segments {
         let bytes = kind.record_bytes(body.len() as u32);
         self.roll_if_outgrown(bytes)?;
         if self.active.reserved_bytes() < bytes {
-            // Even if the extent is refused, the record may fit.
+            // Ignore a refused preallocation: the disk may still have space for this one record.
             self.reserve(bytes)?;
         }
         let (location, written) = self.active.append(kind, body, body_crc)?;
@@ -260,13 +262,15 @@ impl Segments {
         Ok(location)
     }
 
-    /// Reserves space for records of `bytes`, and for the change to a new segment.
+    /// Preallocates space in the active segment for `bytes` of records, plus the space needed to seal it and start the
+    /// next segment.
     pub(crate) fn reserve(&mut self, bytes: u64) -> Result<SpaceCheck, StoreFailure> {
         let bytes = bytes + self.active.rolling_bytes();
         if bytes <= self.active.reserved_bytes() {
             return Ok(SpaceCheck::Expected);
         }
-        // Extents must not eat into the reserve, though the record itself may.
+        // Limit the preallocation so that it leaves the free space reserve untouched. Only the record itself may use
+        // the reserve.
         let spare = self.disk_free_bytes()?.saturating_sub(self.options.reserve_bytes);
         let bounded = self.size_limit.map_or(u64::MAX, |size_limit| size_limit.extent_bytes(self.file_bytes()));
         self.active.reserve(bytes, self.options.extent_bytes.min(spare).min(bounded))
@@ -280,8 +284,8 @@ impl Segments {
         self.options.segment_bytes_max.min(self.size_limit.map_or(u64::MAX, StoreSizeLimit::segment_bytes))
     }
 
-    /// Sets the size limit of the segment files. An extent that was reserved earlier may be too large for the limit,
-    /// and is released.
+    /// Sets the limit on the total size of the segment files. Also releases the space preallocated so far, which may be
+    /// too much for the new limit.
     pub(crate) fn set_size_limit(&mut self, size_limit: Option<StoreSizeLimit>) -> Result<(), WriteError> {
         self.size_limit = size_limit;
         if size_limit.is_some() { self.guarded(|segments| segments.active.release()) } else { Ok(()) }
@@ -304,12 +308,13 @@ impl Segments {
         if self.more_files != FileHandleAvailability::Refused && self.is_outgrown(bytes) { self.roll() } else { Ok(()) }
     }
 
-    /// Seals the active segment and begins the next. While too many files are open, only `more_files` changes.
+    /// Seals the active segment and starts the next one. If too many files are open, keeps the active segment and only
+    /// records the failure in `more_files`.
     pub(crate) fn roll(&mut self) -> Result<(), StoreFailure> {
         let last = self.active.number();
         let next = self.active.number() + 1;
-        // The file is created first, since too many files may be open. Without a header the file is not a segment yet;
-        // the header follows once the last segment is sealed.
+        // Create the new file before sealing the active segment, since creation fails if too many files are open. The
+        // file becomes a segment only when its header is written, after the sealing.
         let file = match self.reader.files().create_after(last) {
             Err(error) if are_too_many_open(&error) => {
                 self.put_off_files();
@@ -328,7 +333,7 @@ impl Segments {
         Ok(())
     }
 
-    /// Opens no more files until the next write, since too many are open.
+    /// Records that too many files are open, so that the store doesn't try to open more until the next write.
     pub(crate) fn put_off_files(&mut self) {
         if self.more_files == FileHandleAvailability::Allowed {
             warn!("too_many_files_open");
@@ -353,7 +358,7 @@ impl Segments {
         Ok(())
     }
 
-    /// Makes the index durable. While too many files are open, the flush stays due.
+    /// Makes the index durable. If too many files are open, postpones the flush and leaves `flush_due` set.
     pub(crate) fn flush_index(&mut self) -> Result<IndexFlushOutcome, StoreFailure> {
         self.flush_due = true;
         let spare = self.reader.files().open_spare(self.active.number());

@@ -2,7 +2,7 @@
 
 use crate::options::InvalidOption;
 
-/// The most bytes in all segment files together.
+/// The maximum total size of all segment files, in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct StoreSizeLimit(u64);
 
@@ -15,7 +15,8 @@ impl StoreSizeLimit {
         self.0
     }
 
-    /// The part that ordinary puts leave to reserved puts, deletes and compaction. It holds the copies of two segments.
+    /// The part of the size limit that only reserved puts, deletes and compaction may use. It is large enough for
+    /// copies of two segments.
     pub(crate) fn reserve_bytes(self) -> u64 {
         self.0 / 16
     }
@@ -24,7 +25,8 @@ impl StoreSizeLimit {
         self.0 / 32
     }
 
-    /// The largest extent that may be allocated when the files take `file_bytes`. It never uses the reserve.
+    /// The maximum number of bytes to preallocate when the segment files total `file_bytes`. Preallocation never uses
+    /// the reserved part of the size limit.
     pub(crate) fn extent_bytes(self, file_bytes: u64) -> u64 {
         (self.0 - self.reserve_bytes()).saturating_sub(file_bytes).min(self.segment_bytes())
     }

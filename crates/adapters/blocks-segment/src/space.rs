@@ -21,10 +21,10 @@ pub(crate) struct SpaceAccounting {
     held: BTreeMap<u64, Option<Multihash>>,
     /// Existing segments whose dead records are not completely tracked.
     untracked: BTreeSet<u64>,
-    /// The [lastingly untracked](Self::lastingly_untracked) segment on which the current ranking is based. Tombstones
-    /// in later segments are kept.
+    /// The oldest [incompletely tracked](Self::lastingly_untracked) segment as of the last computation of `ranking`.
+    /// The ranking assumes that compaction must keep all tombstones in later segments.
     tombstones_kept_behind: Option<u64>,
-    /// The rank of each sealed segment that is not held.
+    /// The compaction priority of each sealed segment, except those excluded from compaction in `held`.
     ranking: BTreeSet<CompactionPriority>,
     live_bytes: u64,
     sealed_bytes: u64,
@@ -33,7 +33,7 @@ pub(crate) struct SpaceAccounting {
     pub(crate) ranks_computed: parking_lot::Mutex<u64>,
 }
 
-/// The percentage of dead bytes, and the segment. The highest rank is compacted first.
+/// A segment's percentage of dead bytes, and its number. The segment with the greatest value is compacted first.
 type CompactionPriority = (u64, Reverse<u64>);
 
 impl SpaceAccounting {
@@ -75,7 +75,7 @@ impl SpaceAccounting {
         self.sealed_file_bytes
     }
 
-    /// Whether an older segment may have dead records that no `DeadRecords` row lists.
+    /// Whether a segment older than `segment` may contain dead records that the index doesn't track.
     pub(crate) fn follows_untracked(&self, segment: u64) -> bool {
         self.untracked.first().is_some_and(|untracked| *untracked < segment)
     }
@@ -108,14 +108,15 @@ impl SpaceAccounting {
         });
     }
 
-    /// Forgets the file of a segment. The usage stays, since the index still points there.
+    /// Stops accounting for the file of a lost segment. Its usage entry is kept, because the index still points to
+    /// blocks in it.
     pub(crate) fn lose(&mut self, segment: u64) {
         self.sealed_file_bytes -= self.lengths.remove(&segment).unwrap_or(0);
         self.change(segment, |space| (space.sealed.remove(&segment), space.held.remove(&segment)));
     }
 
-    /// Excludes a segment from compaction because the block `damaged` is corrupt, or with `None`, because unknown
-    /// blocks are.
+    /// Excludes a damaged segment from compaction. `damaged` is the corrupt block, or `None` if the affected blocks are
+    /// unknown.
     pub(crate) fn hold(&mut self, segment: u64, damaged: Option<Multihash>) {
         self.change(segment, |space| space.held.insert(segment, damaged));
     }
@@ -135,7 +136,8 @@ impl SpaceAccounting {
         (least_percent <= percent).then_some(segment)
     }
 
-    /// Changes the entries of one segment, and brings sums and ranking up to date.
+    /// Runs `change`, which modifies the state of one segment, and updates the byte totals and the compaction ranking
+    /// to match.
     fn change<T>(&mut self, segment: u64, change: impl FnOnce(&mut Self) -> T) {
         let live_bytes = |space: &Self| space.usage(segment).map_or(0, |usage| usage.live_bytes);
         let sealed_bytes = |space: &Self| space.sealed.get(&segment).copied().unwrap_or(0);
@@ -157,7 +159,8 @@ impl SpaceAccounting {
         }
     }
 
-    /// `None` for a held segment.
+    /// Computes the compaction priority of a segment with `bytes` of records. Returns `None` if the segment is excluded
+    /// from compaction because of damage.
     fn rank(&self, segment: u64, bytes: u64) -> Option<CompactionPriority> {
         #[cfg(test)]
         {
@@ -179,7 +182,8 @@ impl SpaceAccounting {
         (!self.held.contains_key(&segment)).then_some((percent, Reverse(segment)))
     }
 
-    /// The oldest untracked segment that compaction won't remove first.
+    /// Returns the oldest segment whose dead records aren't completely tracked, ignoring segments that an ongoing
+    /// compaction is about to remove.
     fn lastingly_untracked(&self) -> Option<u64> {
         self.untracked.iter().copied().find(|segment| {
             let is_emptying = self.usage(*segment).is_some_and(|usage| usage.tracking == DeadRecordTracking::Emptying);

@@ -1,12 +1,12 @@
-//! Appended bytes that wait for their write to the file.
+//! The write buffer of the active segment: bytes that were appended but not yet written to the file.
 
 use bytes::Bytes;
 
-/// A run of bytes. Short pieces are copied; long pieces stay in their owners' memory.
+/// A write buffer. Short pieces are copied into it; long pieces are referenced without copying.
 #[derive(Debug, Default)]
 pub(crate) struct StagedBytes {
     copied: Vec<u8>,
-    /// Each long piece, with its position in `copied`.
+    /// The long pieces, which aren't copied, each with the offset in `copied` at which it belongs.
     shared: Vec<(usize, Bytes)>,
     shared_bytes: usize,
 }
@@ -30,12 +30,12 @@ impl StagedBytes {
         }
     }
 
-    /// Appends zeros up to `length`.
+    /// Appends zeros until the buffer is `length` bytes long.
     pub(crate) fn pad_to(&mut self, length: usize) {
         self.copied.resize(self.copied.len() + length.saturating_sub(self.len()), 0);
     }
 
-    /// All bytes in order, without empty parts.
+    /// Returns the buffer's contents in order, as non-empty slices for a vectored write.
     pub(crate) fn parts(&self) -> Vec<&[u8]> {
         let mut parts = Vec::with_capacity(2 * self.shared.len() + 1);
         let mut rest = self.copied.as_slice();
@@ -57,7 +57,7 @@ impl StagedBytes {
     }
 }
 
-/// The longest piece that is copied.
+/// The maximum size of a piece that is copied into the write buffer. Longer pieces are only referenced.
 const COPIED_BYTES_MAX: usize = 64 << 10;
 
 #[cfg(test)]

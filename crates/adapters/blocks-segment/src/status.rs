@@ -8,7 +8,7 @@ pub struct Status {
     pub blocks: u64,
     /// Bytes of live records.
     pub live_bytes: u64,
-    /// Bytes of all other records: those that compaction can free sooner or later, and the padding of batches.
+    /// Bytes of all records that aren't live: those that compaction can eventually free, and page padding.
     pub dead_bytes: u64,
     /// The number of segment files.
     pub segments: u64,
@@ -20,12 +20,13 @@ pub struct Status {
     pub bytes_copied: u64,
     /// Segments removed by compaction since the store was opened.
     pub segments_removed: u64,
-    /// Segments that a [rescue](crate::SegmentStore::rescue_segment) couldn't copy whole since the store was opened.
+    /// Segments that a [rescue](crate::SegmentStore::rescue_segment) couldn't copy completely since the store was
+    /// opened.
     pub segments_lost: u64,
     /// Blocks found damaged and not repaired since.
     pub damaged_blocks: u64,
-    /// Segments that are not compacted, since a part can't be read. If the damage is in a known block, compaction
-    /// resumes once the block is put again or deleted; otherwise, once the store is opened anew.
+    /// The number of segments excluded from compaction because part of them can't be read. If the damage is in a known
+    /// block, compaction resumes once that block is put again or deleted; otherwise, once the store is reopened.
     pub segments_held: u64,
     /// The failed operation, if a write or sync failed. The store then refuses all writes.
     pub poisoned_by: Option<String>,

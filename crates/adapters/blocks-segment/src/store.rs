@@ -35,7 +35,8 @@ use crate::writer::{ReplySender, WriterRequest, WriterThread};
 #[derive(Debug)]
 pub struct SegmentStore {
     requests: Mutex<Sender<WriterRequest>>,
-    /// `None` once closed. Locked only for the time of a look-up in the index.
+    /// The reader and its job queue, or `None` once the store is closed. The lock is held for at most the duration of
+    /// an index lookup.
     reads: RwLock<Option<ReadPool>>,
     queue: Arc<Semaphore>,
     status: Arc<Mutex<Status>>,
@@ -67,9 +68,9 @@ enum ReadJob {
 impl SegmentStore {
     /// Opens the store in a directory, or creates one.
     ///
-    /// The directory holds the segments and a lock file, and its subdirectory `index` holds the index. Records that the
-    /// index lacks are read first: few after a clean close, at most a segment after a crash, and the footers of all
-    /// segments if the index is gone.
+    /// The directory holds the segments and a lock file, and its subdirectory `index` holds the index. Opening reads
+    /// the records that the index lacks: few after a clean close, at most a segment after a crash, and the footers of
+    /// all segments if the index is gone.
     ///
     /// # Errors
     ///
@@ -129,7 +130,7 @@ impl SegmentStore {
         Self::open_bounded(path, options, files)
     }
 
-    /// Opens the store on another disk, or with another table for its index.
+    /// Opens the store on the given `Disk` implementation, with its index in `table`.
     ///
     /// # Errors
     ///
@@ -204,7 +205,7 @@ impl SegmentStore {
     ///
     /// [`InvalidOption`] if the limit is below 2 MiB.
     pub fn size_limit_bytes(&self, bytes: Option<u64>) -> Result<(), InvalidOption> {
-        // A closed store has no writes to limit.
+        // Sending fails only if the store is closed, and then there are no more writes to limit.
         let _ = self.send(WriterRequest::SizeLimit(bytes.map(StoreSizeLimit::new).transpose()?));
         Ok(())
     }
@@ -317,13 +318,13 @@ impl SegmentStore {
         read().await
     }
 
-    /// Reads on the caller's thread.
+    /// Runs `read` with the store's reader on the caller's thread, and retries it after an index rebuild if it fails.
     async fn with_reader<T>(&self, read: impl Fn(&SegmentReader) -> Result<T, ReadError>) -> Result<T, ReadError> {
         let once = || self.reads.read().as_ref().ok_or(ReadError::Closed)?.reader.with(&read);
         self.with_intact_index(|| core::future::ready(once())).await
     }
 
-    /// Reads on a reader thread.
+    /// Sends a read job to the reader threads, and waits for its result.
     async fn read<T>(
         &self,
         job: impl FnOnce(oneshot::Sender<Result<T, ReadError>>) -> ReadJob,
@@ -333,7 +334,7 @@ impl SegmentStore {
         response.await.map_err(|_| ReadError::Closed)?
     }
 
-    /// Reads on all reader threads.
+    /// Reads many blocks in parallel, by splitting them into jobs for the reader threads.
     async fn read_many(&self, multihashes: &[Multihash]) -> Result<Vec<Lookup>, ReadError> {
         let jobs = self.read_jobs()?;
         let mut responses = Vec::new();
@@ -360,13 +361,14 @@ impl SegmentStore {
     fn stop(&self) {
         let reads = self.reads.write().take();
         drop(reads);
-        // The new sender has no receiver. With the old sender dropped, the writer sees the end of its queue.
+        // Replace the sender with a disconnected one. Dropping the old sender closes the queue, which makes the writer
+        // thread exit.
         *self.requests.lock() = mpsc::channel().0;
-        // A concurrent call waits here until all threads have ended.
+        // Keep both locks while joining, so that a concurrent call to `stop` also waits until all threads have exited.
         let mut writer = self.writer.lock();
         let mut readers = self.readers.lock();
         for thread in writer.take().into_iter().chain(readers.drain(..)) {
-            // The callers of a panicked thread got errors from their broken channels.
+            // Ignore a thread's panic: callers that were waiting for the thread get errors from its closed channels.
             let _ = thread.join();
         }
     }
@@ -456,7 +458,8 @@ impl Drop for SegmentStore {
     }
 }
 
-/// SHA-256 in software is several times faster for a group of blocks. Other hashes gain more from several threads.
+/// Chooses how many blocks to put in each read job. Without hardware support, SHA-256 is several times faster on a
+/// batch of blocks, so it gets larger jobs. Other hashes gain more from being spread over several threads.
 fn blocks_per_job(multihashes: &[Multihash]) -> usize {
     let hash = HashCode::Sha2_256;
     let uses_lanes = !hash.is_in_hardware() && multihashes.first().is_some_and(|first| first.hash_code() == hash);
@@ -464,12 +467,12 @@ fn blocks_per_job(multihashes: &[Multihash]) -> usize {
     (multihashes.len() / READ_THREADS_MAX).clamp(least, READ_BATCH_MAX)
 }
 
-/// The threads `blocks-read-0` and so on, which take one job at a time.
+/// The main loop of a reader thread (`blocks-read-0` and so on), which takes one job at a time from the shared queue.
 fn read_jobs(reader: &SegmentReaderSlot, received: &Mutex<bounded::Receiver<ReadJob>>) {
     loop {
         let job = received.lock().blocking_recv();
         let Some(job) = job else { return };
-        // The caller may have stopped waiting.
+        // Errors from sending the reply are ignored, since the caller may have stopped waiting.
         match job {
             ReadJob::Hashed { multihashes, reply } => {
                 drop(reply.send(reader.with(|reader| reader.get_many(&multihashes))));
@@ -506,7 +509,7 @@ fn has_segments(path: &Path) -> io::Result<bool> {
     Ok(false)
 }
 
-/// The space that a write takes in the queue.
+/// Returns the number of bytes that `write` counts towards the write queue's limit.
 fn queue_bytes(write: &VouchedWrite) -> u32 {
     let body = match write {
         VouchedWrite::Put(block) | VouchedWrite::PutReserved(block) => block.bytes().len(),
@@ -516,18 +519,19 @@ fn queue_bytes(write: &VouchedWrite) -> u32 {
 }
 
 const INDEX: &str = "index";
-/// With more bytes than this in the queue, callers wait.
+/// The capacity of the write queue in bytes. Callers wait while the queue is full.
 const QUEUE_BYTES_MAX: u32 = 64 << 20;
-/// The writes of a call enter the queue in chunks of about this size.
+/// The approximate maximum size of one request to the writer thread. Larger calls are split into several requests.
 const CHUNK_BYTES_MAX: u32 = 4 << 20;
-/// The initial capacity of a chunk, in writes.
+/// The maximum number of writes for which a request to the writer thread preallocates memory.
 const USUAL_WRITES_MAX: usize = 512;
 const WRITE_OVERHEAD_BYTES: u32 = 256;
-/// There is one reader thread per core, within these limits. Readers also wait for the disk.
+/// The minimum and maximum number of reader threads; in between, there is one per core. Even a machine with few cores
+/// needs several, because readers also wait for the disk.
 const READ_THREADS_MIN: usize = 4;
 const READ_THREADS_MAX: usize = 16;
 const READ_JOBS_MAX: usize = 64;
-/// How many blocks a thread reads before another may help: one for each lane of AVX2.
+/// The number of blocks that AVX2 hashes in parallel, and therefore the preferred size of a read job.
 const READ_BATCH: usize = 8;
 /// The most blocks in one job. Calls for many blocks use larger jobs, in which adjacent small blocks share a read.
 const READ_BATCH_MAX: usize = 64;

@@ -1,4 +1,4 @@
-//! The table of the index: a [`blockraft_table::Table`] that may lose its latest writes.
+//! The key-value storage for the block index: a [`blockraft_table::Table`] that may lose its latest writes.
 //!
 //! Since the index can be rebuilt from the segments, its table has no write-ahead log. After a crash the table holds a
 //! prefix of the written batches, with at least all flushed batches.

@@ -1,4 +1,4 @@
-//! The thread that owns the segments of a store, and its requests.
+//! The writer thread, which owns a store's segments, and the requests that it accepts.
 
 mod delay;
 
@@ -50,13 +50,14 @@ pub(crate) type ReplySender = oneshot::Sender<Result<(), WriteError>>;
 pub(crate) struct WriterThread {
     segments: Segments,
     reader: SegmentReaderSlot,
-    /// `None` if the index is in a table of the caller.
+    /// `None` if the caller supplied the index's table, in which case the store can't rebuild the index.
     rebuilder: Option<IndexRebuilder>,
     received: Receiver<WriterRequest>,
     status: Arc<Mutex<Status>>,
     reclaiming: Vec<ReplySender>,
     delay: CompactionDelay,
-    /// For how many more batches the thread first yields the processor, so that concurrent callers can add requests.
+    /// The number of upcoming batches before which this thread yields the CPU, so that concurrent callers can add their
+    /// requests to the batch.
     yields_left: u8,
 }
 
@@ -99,13 +100,14 @@ impl WriterThread {
             let requests = self.gather(first);
             if let Some(closing) = self.serve(requests) {
                 let flushed = self.segments.flush();
-                // The readers have the directory open too. They exit later, and the call to `close` waits for them.
+                // Release the writer's files before replying. The reader threads still have the directory open; they
+                // exit later, and `close` waits for them.
                 drop(self);
                 let _ = closing.send(flushed);
                 return;
             }
             if self.segments.has_compaction_due(self.threshold()) && self.delay_left().is_zero() {
-                // A failure poisons the store, and the next write reports it.
+                // Compaction errors are ignored here: they poison the store, so the next write reports them.
                 let threshold = self.threshold();
                 let _ = self.with_intact_index(|segments| segments.compact(threshold));
                 let _ = self.with_intact_index(Segments::remove_dead);
@@ -114,7 +116,7 @@ impl WriterThread {
         }
     }
 
-    /// The requests of the next batch.
+    /// Collects all queued requests into the next batch.
     ///
     /// Every sync costs processor time. So with concurrent callers, this thread first yields its core to waiting threads,
     /// which may add requests. If no thread waits, the batch begins at once.
@@ -151,7 +153,7 @@ impl WriterThread {
                 }
                 WriterRequest::SizeLimit(size_limit) => {
                     self.commit(&mut writes, &mut waiting);
-                    // A failure poisons the store, and the next write reports it.
+                    // Ignore an error here: it poisons the store, so the next write reports it.
                     let _ = self.segments.set_size_limit(size_limit);
                 }
                 WriterRequest::Rescue { segment, reply } => {
@@ -187,7 +189,7 @@ impl WriterThread {
             Ok(written) => {
                 let mut written = written.into_iter();
                 for (count, _permit, reply) in waiting.drain(..) {
-                    // The caller may have stopped waiting.
+                    // Ignore a send error: the caller may have stopped waiting.
                     let _ = reply.send(Ok(written.by_ref().take(count).collect()));
                 }
             }
@@ -199,7 +201,7 @@ impl WriterThread {
         }
     }
 
-    /// Runs `work`, and once more with a new index if the old index was damaged.
+    /// Runs `work`. If it fails and the index is damaged, rebuilds the index and runs `work` once more.
     fn with_intact_index<T>(&mut self, work: impl Fn(&mut Segments) -> Result<T, WriteError>) -> Result<T, WriteError> {
         work(&mut self.segments).or_else(|error| if self.rebuild() { work(&mut self.segments) } else { Err(error) })
     }
@@ -240,5 +242,6 @@ impl WriterThread {
 
 type WaitingWrite = (usize, OwnedSemaphorePermit, oneshot::Sender<Result<Vec<Written>, WriteError>>);
 
-/// After this many batches with a single request, the callers no longer count as concurrent.
+/// After this many consecutive batches with only one request, the writer thread stops yielding the CPU to wait for more
+/// requests.
 const YIELDS_MAX: u8 = 8;

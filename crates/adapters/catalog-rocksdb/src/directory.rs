@@ -1,4 +1,4 @@
-//! The directory of a table: formatting, and checks before opening.
+//! Initializes the catalog's RocksDB directory, and checks its version record when it is opened.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -9,9 +9,9 @@ use thiserror::Error;
 
 use crate::options::{OPEN_FILES_MAX, RocksTableOptions};
 
-/// Why a directory could not be formatted.
+/// Why a catalog table could not be created in a directory.
 ///
-/// Existing key-value pairs are unchanged.
+/// Any key-value pairs already in the directory are unchanged.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum CreateTableError {
@@ -63,7 +63,7 @@ pub enum OpenError {
         #[source]
         source: io::Error,
     },
-    /// The directory holds a database that is not a catalog's, or whose formatting was interrupted.
+    /// The directory holds a database that isn't a catalog table, or whose initialization was interrupted.
     #[error("{path} holds a database that is not a catalog table")]
     Foreign {
         /// The directory.
@@ -111,7 +111,7 @@ pub enum OpenError {
     },
 }
 
-/// Formats the database at `path` and returns its table.
+/// Creates the database at `path`, writes its version record, and returns it as a table.
 pub(crate) fn create(path: &Path, options: &RocksTableOptions) -> Result<RocksTable, CreateTableError> {
     let failed = |source: rocksdb::Error| match failure_kind(&source) {
         OpenFailureKind::Locked => CreateTableError::Locked { path: path.into() },
@@ -123,7 +123,8 @@ pub(crate) fn create(path: &Path, options: &RocksTableOptions) -> Result<RocksTa
     if database.get_pinned(VERSION_KEY).map_err(failed)?.is_some() {
         return Err(CreateTableError::Exists { path: path.into() });
     }
-    // An empty database without a version is the result of an interrupted formatting, and is completed here.
+    // Refuse a database that has data but no version record. An empty one is new, or was left by an interrupted
+    // `create`, and is initialized below.
     if let Some(first) = database.iterator(IteratorMode::Start).next() {
         first.map_err(failed)?;
         return Err(CreateTableError::Foreign { path: path.into() });
@@ -135,7 +136,7 @@ pub(crate) fn create(path: &Path, options: &RocksTableOptions) -> Result<RocksTa
     Ok(table.behind(KEY_PREFIX))
 }
 
-/// Opens the table of the formatted database at `path`.
+/// Opens the existing database at `path` as a table, and checks its version record.
 pub(crate) fn open(path: &Path, options: &RocksTableOptions, open_files_max: u32) -> Result<RocksTable, OpenError> {
     let exists = path.join("CURRENT").try_exists();
     if !exists.map_err(|source| OpenError::Unreachable { path: path.into(), source })? {
@@ -174,8 +175,8 @@ fn failure_kind(error: &rocksdb::Error) -> OpenFailureKind {
 /// Whether a RocksDB error message says that this process or another one holds the lock. RocksDB has no error kind for
 /// that.
 ///
-/// The middle of the message is an arbitrary file name. Other locking errors, such as those of network file systems
-/// without locks, start with the same text.
+/// Only the start and the end of the message are matched, since the middle is an arbitrary file name. The start alone
+/// isn't enough: other locking errors, such as those of network file systems without locks, begin with the same text.
 fn is_held_by_somebody(message: &str) -> bool {
     message.starts_with("IO error: lock hold by current process")
         || message.starts_with("IO error: While lock file") && message.ends_with("Resource temporarily unavailable")
@@ -190,7 +191,7 @@ fn version_of(record: &[u8]) -> Option<u32> {
     Some(u32::from_le_bytes(version.try_into().ok()?))
 }
 
-/// The key of the version, before all keys of the table, which begin with [`KEY_PREFIX`].
+/// The key of the version record. It sorts before all of the table's keys, which begin with [`KEY_PREFIX`].
 const VERSION_KEY: &[u8] = b"\x00version";
 
 const VERSION_MAGIC: &[u8] = b"blockraft catalog table ";

@@ -22,7 +22,8 @@ impl Default for RocksTableOptions {
 }
 
 impl RocksTableOptions {
-    /// Converts the options for the underlying table. A background error is final, as a failed sync must be.
+    /// Converts to the options of the underlying RocksDB table, with the given open file limit. RocksDB must not resume
+    /// after a background error, because a failed sync can't safely be retried.
     pub(crate) const fn with_open_files(self, open_files_max: u32) -> Options {
         let Self { memtable_bytes, cache_bytes } = self;
         Options { memtable_bytes, cache_bytes, open_files_max, background_errors: BackgroundErrorPolicy::Final }

@@ -20,9 +20,9 @@ pub struct RocksTable {
 }
 
 impl RocksTable {
-    /// Formats `path`, which must be empty or not exist, and opens the table.
+    /// Creates and opens an empty table in the directory `path`, which must be empty or not exist.
     ///
-    /// The format is durable when the call returns.
+    /// The new table is durable when the call returns.
     ///
     /// # Errors
     /// The directory is not empty, or could not be written.
@@ -30,18 +30,18 @@ impl RocksTable {
         directory::create(path, options).map(|table| Self::buffered(table, options))
     }
 
-    /// Opens the table at `path`, formatted by [`create`](Self::create).
+    /// Opens the table at `path`, initialized by [`create`](Self::create).
     ///
     /// # Errors
-    /// The directory holds no table, or the table is of another release, damaged, or in use.
+    /// The directory holds no table, or the table has an unsupported version, is damaged, or is in use.
     pub fn open(path: &Path, options: &RocksTableOptions) -> Result<Self, OpenError> {
         Self::open_bounded(path, options, OPEN_FILES_MAX)
     }
 
-    /// As [`open`](Self::open), with another limit for open files than 256.
+    /// As [`open`](Self::open), with the given limit on open files instead of 256.
     ///
-    /// RocksDB raises the limit to at least 20. If the database has more files than the limit, of 64 MiB each, reads
-    /// open files again and again.
+    /// RocksDB raises the limit to at least 20. If the database has more files (of 64 MiB each) than the limit, reads
+    /// repeatedly reopen them.
     ///
     /// # Errors
     /// As [`open`](Self::open).

@@ -16,7 +16,8 @@ use crate::directory::FlatfsDirectory;
 use crate::layout::{at, shards};
 use crate::root::sync_path;
 
-/// The files and shard directories that changed since the last flush. `None` stands for all.
+/// The files and shard directories that changed since the last flush. `None` means that the next flush must sync the
+/// whole store.
 #[derive(Debug, Default)]
 pub(crate) struct UnflushedChanges(Mutex<Option<BTreeSet<String>>>);
 
@@ -37,7 +38,8 @@ impl UnflushedChanges {
             }
             None => sync_everything(directory)?,
         }
-        // On macOS, only this call empties the drive's cache. It does so for all the files above.
+        // Finally sync the store's root directory. On macOS, only this call flushes the drive's write cache, which also
+        // covers all files synced above.
         unless_unwritable(directory.root.sync(), directory.access)
     }
 }
@@ -46,7 +48,8 @@ fn sync_everything(directory: &FlatfsDirectory) -> io::Result<()> {
     let root = &directory.path;
     in_parallel(&shards(root, directory.sharding)?, |shard| unless_unreadable(sync_shard(shard, directory.access)))?;
     sync_one(&root.join(SHARDING), directory.access)?;
-    // This process or an earlier one may have created the parents, unless it can't read or write them.
+    // Also sync the parent directories, which this process or an earlier one may have created. Skip those that this
+    // process can't read or write.
     root.ancestors().skip(1).try_for_each(|parent| unless_unreadable(sync_one(parent, AccessMode::ReadOnly)))
 }
 
@@ -59,13 +62,14 @@ fn sync_shard(shard: &Path, access: AccessMode) -> io::Result<()> {
 
 fn sync_one(path: &Path, access: AccessMode) -> io::Result<()> {
     match unless_unwritable(sync_path(path, access), access) {
-        // Syncing its directory covers a deleted file.
+        // The file has been deleted. Syncing its directory makes the deletion durable.
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
         result => result.map_err(|error| at(path, &error)),
     }
 }
 
-/// Ignores a permission error: a file that this process can't open was neither written nor verified by it.
+/// Ignores errors for a path that is inaccessible or gone. A file that this process can't open was neither written nor
+/// verified by it, so it needn't be synced.
 fn unless_unreadable(result: io::Result<()>) -> io::Result<()> {
     match result.as_ref().map_err(io::Error::kind) {
         Err(ErrorKind::PermissionDenied | ErrorKind::NotFound | ErrorKind::NotADirectory) => Ok(()),
@@ -73,7 +77,7 @@ fn unless_unreadable(result: io::Result<()>) -> io::Result<()> {
     }
 }
 
-/// File systems that can't be written, such as SquashFS, refuse to sync.
+/// In a read-only store, ignores the errors with which read-only file systems, such as SquashFS, refuse to sync.
 fn unless_unwritable(result: io::Result<()>, access: AccessMode) -> io::Result<()> {
     match result.as_ref().map_err(io::Error::kind) {
         Err(ErrorKind::ReadOnlyFilesystem | ErrorKind::InvalidInput) if access == AccessMode::ReadOnly => Ok(()),
@@ -81,7 +85,8 @@ fn unless_unwritable(result: io::Result<()>, access: AccessMode) -> io::Result<(
     }
 }
 
-/// Concurrent syncs share the commits of a journal, and overlap the round trips to a server.
+/// Runs `sync` on all `items`, on several threads. Concurrent syncs are faster: they share the file system's journal
+/// commits, and overlap their round trips to a file server.
 fn in_parallel<T: Sync>(items: &[T], sync: impl Fn(&T) -> io::Result<()> + Sync) -> io::Result<()> {
     let sync_all = &|part: &[T]| part.iter().try_for_each(&sync);
     thread::scope(|scope| {

@@ -1,4 +1,4 @@
-//! The locked directory, and the system calls for one block.
+//! Opens and locks the store's directory, and reads, writes and deletes individual block files.
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind, Read, Write};
@@ -19,7 +19,8 @@ use crate::root::RootDirectory;
 #[derive(Debug)]
 pub(crate) struct FlatfsDirectory {
     pub(crate) path: PathBuf,
-    /// Dropped before `root`, so that the next process to lock `root` finds this lock free too.
+    /// The lock file for network file systems. It is dropped before `root`, so that the next process to lock `root`
+    /// finds this lock released too.
     _lock_file: Option<LockFile>,
     _data: DataPathGuard,
     pub(crate) root: RootDirectory,
@@ -36,7 +37,7 @@ pub(crate) struct FlatfsDirectory {
 #[derive(Debug)]
 pub(crate) struct BlockFileContent {
     pub(crate) bytes: Vec<u8>,
-    /// Whether the bytes may come from a cache that has kept them after a failed write.
+    /// Whether the bytes may not be on disk, because they may come from a cache that kept them after a failed write.
     pub(crate) is_suspect: bool,
 }
 
@@ -44,7 +45,8 @@ pub(crate) struct BlockFileContent {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SyncMode {
     AtFlush,
-    /// For replacing a file that may be durable, which a power cut must not tear.
+    /// Sync the temporary file before renaming it. Used to replace a file that may already be durable, so that a power
+    /// cut can't corrupt it.
     BeforeRename,
 }
 
@@ -98,7 +100,8 @@ impl FlatfsDirectory {
         }
         let mut is_suspect = self.page_cache.is_inherited(metadata.modified()?);
         if is_suspect && self.page_cache.evict_once(paths, &file) {
-            // Other file systems may have a second cache behind the kernel's.
+            // After the eviction, a local file system reads from the disk. Other file systems may have a second cache
+            // below the kernel's, so their data still can't be trusted.
             is_suspect = self.file_system == FileSystem::Other;
         }
         let mut bytes = vec![0; length as usize];
@@ -106,7 +109,8 @@ impl FlatfsDirectory {
         Ok(Some(BlockFileContent { bytes, is_suspect }))
     }
 
-    /// Writes the bytes that a file already has, and syncs them. Only a copy-on-write file system needs space for that.
+    /// Overwrites a block's file in place with the `bytes` that it already contains, and syncs it. This needs no free
+    /// space, except on a copy-on-write file system.
     pub(crate) fn rewrite_in_place(&self, paths: &BlockPaths, bytes: &[u8]) -> io::Result<()> {
         let mut file = self.root.open_to_write(&paths.file)?;
         file.write_all(bytes)?;
@@ -125,7 +129,7 @@ impl FlatfsDirectory {
         let file = self.within(TEMPORARY, || self.root.create_new(&temporary))?;
         fill(file, bytes, durability)
             .and_then(|()| self.within(parent, || self.root.rename(&temporary, path)))
-            // If this fails too, the next open deletes the file.
+            // On failure, delete the temporary file. If that fails too, it is deleted when the store is next opened.
             .inspect_err(|_| drop(self.unlink(&temporary)))
     }
 
@@ -134,7 +138,8 @@ impl FlatfsDirectory {
         self.unlink(&paths.file)
     }
 
-    /// Kubo trusts its cached size without a check, and computes the size again if the file is missing.
+    /// Prepares for a put or delete: fails if the store is read-only, and deletes Kubo's `diskUsage.cache` before the
+    /// first change. Kubo would trust the stale size in that file, but recomputes the size if the file is missing.
     fn announce_change(&self) -> io::Result<()> {
         if self.access == AccessMode::ReadOnly {
             return Err(io::Error::new(ErrorKind::PermissionDenied, "the store was opened read-only"));
@@ -189,7 +194,7 @@ fn not_locked(error: TryLockError) -> io::Error {
 }
 
 fn lock_repositories(path: &Path, access: AccessMode) -> io::Result<Vec<RepoLock>> {
-    // The two parents differ if `path` is a symbolic link.
+    // Look for Kubo's `repo.lock` in both the lexical parent and `path/..`, which differ if `path` is a symbolic link.
     let parents = path.parent().map(Path::to_owned).into_iter().chain([path.join("..")]);
     parents.filter_map(|parent| RepoLock::acquire(&parent, access).transpose()).collect()
 }
@@ -215,7 +220,7 @@ fn read_sharding(path: &Path, access: AccessMode) -> io::Result<ShardingScheme> 
 fn examine(path: &Path, root: &RootDirectory, sharding: ShardingScheme, access: AccessMode) -> io::Result<FileSystem> {
     let file_system = FileSystem::of(root)?;
     if access == AccessMode::ReadOnly {
-        // `syncfs` covers one volume.
+        // `syncfs` covers only one volume, so a store whose shards span several volumes must use `fsync` instead.
         return Ok(if spans_volumes(path, sharding)? { FileSystem::Other } else { file_system });
     }
     check_writable(path, sharding)?;
@@ -226,7 +231,8 @@ fn examine(path: &Path, root: &RootDirectory, sharding: ShardingScheme, access: 
     Ok(file_system)
 }
 
-/// Accepts an empty directory, and the remains of an interrupted creation.
+/// Initializes a new store by writing `SHARDING`. Fails unless the directory is empty, apart from `lost+found` and the
+/// leftovers of an interrupted initialization.
 fn create(path: &Path) -> io::Result<()> {
     for entry in fs::read_dir(path)? {
         let name = entry?.file_name();
@@ -251,9 +257,10 @@ pub(crate) fn not_a_file() -> io::Error {
     io::Error::new(ErrorKind::InvalidData, "not a regular file")
 }
 
-/// The largest block of any blockraft store. Kubo exchanges blocks of up to 2 MiB.
+/// The maximum block size in any blockraft store. For comparison, Kubo exchanges blocks of up to 2 MiB.
 pub(crate) const BLOCK_BYTES_MAX: u64 = 64 << 20;
-/// Listings skip hidden files, and Kubo skips every file beside the shard directories.
+/// The name of the store's lock file. It is never mistaken for a block: our listings skip hidden files, and Kubo skips
+/// all files outside the shard directories.
 const LOCK: &str = ".lock";
 const UNFINISHED: &str = "SHARDING.new";
 const DISK_USAGE: &str = "diskUsage.cache";

@@ -15,7 +15,8 @@ pub(crate) enum FileSystem {
 impl FileSystem {
     #[cfg(target_os = "linux")]
     pub(crate) fn of(root: &RootDirectory) -> io::Result<Self> {
-        // The field's width and sign depend on the architecture, but every type has 32 bits.
+        // The width and sign of `f_type` depend on the architecture, but every file system's magic number fits in 32
+        // bits.
         Ok(Self::from_magic(rustix::fs::fstatfs(&root.0)?.f_type as u32))
     }
 

@@ -1,4 +1,4 @@
-//! Makes the whole directory durable.
+//! Flushes the store: makes all block files and directory changes durable.
 
 use std::io;
 
@@ -12,18 +12,21 @@ use crate::file_system::FileSystem;
 
 #[derive(Debug)]
 pub(crate) struct DirectoryFlusher {
-    /// The kernel reports a failed write only once, so flushes run one at a time, and a failure is final.
+    /// Whether a flush has failed. The kernel reports a failed write only once, so this mutex serializes flushes, and
+    /// all flushes after a failure fail too.
     has_failed: Mutex<bool>,
     /// `None` where `syncfs` is used, which needs no record of the changed files.
     changes: Option<UnflushedChanges>,
 }
 
 impl DirectoryFlusher {
-    /// Call this before the first read or write of a block.
+    /// Creates the flusher. Must be called before the first block is read or written, because it discards earlier write
+    /// errors on the volume.
     pub(crate) fn new(directory: &FlatfsDirectory) -> Self {
         if directory.file_system == FileSystem::Local && directory.access == AccessMode::ReadWrite {
-            // `syncfs` also reports an old error that no process has collected, which would fail the first flush on a
-            // repaired disk. Such an error can only concern files from before the open, and those are distrusted anyway.
+            // Sync once now and discard the result. `syncfs` also reports old errors that no process has seen yet,
+            // which would fail the first flush on a repaired disk. Such an error can only affect files written before
+            // the store was opened, and those aren't assumed to be durable anyway.
             let _earlier_error = sync_volume(directory);
         }
         let changes = match directory.file_system {
@@ -40,7 +43,8 @@ impl DirectoryFlusher {
         })
     }
 
-    /// Syncs only the entries of the store's directory. A failure counts as a failed flush, since it may concern a shard.
+    /// Syncs only the store's root directory, not the block files. A failure is treated as a failed flush, since it may
+    /// affect the entry of a shard directory.
     pub(crate) fn flush_root(&self, directory: &FlatfsDirectory) -> io::Result<()> {
         self.sync(|| directory.root.sync())
     }

@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 use blockraft_blocks::kubo_layout::entries::BlockDirectoryEntries;
 use blockraft_blocks::kubo_layout::sharding::ShardingScheme;
 
-/// Fails if a put or a delete would fail, because such a failure stops a member. `TEMPORARY` must not exist.
+/// Checks that puts and deletes can change the root and all shard directories, because a failed put or delete would
+/// stop the member later. The directory `TEMPORARY` must not exist.
 pub(crate) fn check_writable(root: &Path, sharding: ShardingScheme) -> io::Result<()> {
     check_changeable(root).map_err(|error| {
         io::Error::new(error.kind(), format!("{error}: make the directory writable, or open it read-only"))
@@ -26,7 +27,8 @@ fn check_shard(root: &Path, device: u64, shard: &Path) -> io::Result<()> {
         let text = "a file has the name of a shard directory: move it out of the store";
         return Err(io::Error::new(ErrorKind::NotADirectory, text));
     }
-    // A bind mount has the same device. Linux reports that a rename would cross it even if the source doesn't exist.
+    // A bind mount has the same device ID, so detect it with a trial rename. Linux fails a rename across mounts with
+    // `EXDEV` even if the source doesn't exist.
     let crosses_mounts = || {
         fs::rename(root.join(TEMPORARY), shard.join(TEMPORARY))
             .is_err_and(|error| error.kind() == ErrorKind::CrossesDevices)
@@ -46,7 +48,7 @@ pub(crate) fn spans_volumes(root: &Path, sharding: ShardingScheme) -> io::Result
     Ok(shards(root, sharding)?.iter().any(|shard| fs::metadata(shard).is_ok_and(|found| device_of(&found) != device)))
 }
 
-/// The entries that have the name of a shard directory.
+/// Lists the entries of `root` whose names are valid shard directory names.
 pub(crate) fn shards(root: &Path, sharding: ShardingScheme) -> io::Result<Vec<PathBuf>> {
     let mut shards = Vec::new();
     for entry in BlockDirectoryEntries::of_root(root)? {
@@ -65,7 +67,7 @@ pub(crate) fn check_readable(file: &Path) -> io::Result<()> {
     fs::File::open(file).map(drop)
 }
 
-/// On Windows, this only checks that the directory can be listed.
+/// Checks that this process may list and modify `directory`. On Windows, only checks that it can be listed.
 fn check_changeable(directory: &Path) -> io::Result<()> {
     #[cfg(unix)]
     {
@@ -76,7 +78,8 @@ fn check_changeable(directory: &Path) -> io::Result<()> {
     fs::read_dir(directory).map(drop)
 }
 
-/// Fails only on a definite refusal, since some sandboxes forbid the call itself.
+/// Checks that this process has `access` to `path`. Fails only if access is definitely denied, since some sandboxes
+/// forbid the `accessat` call itself.
 #[cfg(unix)]
 fn check_access(path: &Path, access: rustix::fs::Access) -> io::Result<()> {
     use rustix::fs::{AtFlags, CWD, accessat};
@@ -93,7 +96,7 @@ fn device_of(file: &Metadata) -> u64 {
     std::os::unix::fs::MetadataExt::dev(file)
 }
 
-/// The standard library doesn't report a file's volume, so all files count as being on the same one.
+/// Returns the same device ID for all files, because on Windows the standard library doesn't report a file's volume.
 #[cfg(windows)]
 const fn device_of(_: &Metadata) -> u64 {
     0

@@ -18,7 +18,7 @@ pub(crate) struct BlockListing {
     root: PathBuf,
     sharding: ShardingScheme,
     has_started: bool,
-    /// The root, and then at most one shard directory.
+    /// The stack of directories being listed: the store's root, and then at most one subdirectory.
     open: Vec<(PathBuf, BlockDirectoryEntries)>,
 }
 
@@ -49,7 +49,8 @@ impl BlockListing {
                     return Ok(Some(cid));
                 }
             } else {
-                // Other entries are only searched for misplaced blocks, so they needn't be readable directories.
+                // Descend into the entry, but report a failure only for a shard directory. Other entries are searched
+                // only for misplaced blocks, so they needn't be readable directories.
                 let entered = self.enter(path.to_owned(), BlockDirectoryEntries::of_shard);
                 if entry.is_shard(self.sharding) {
                     entered?;
@@ -81,7 +82,8 @@ impl BlockListing {
     }
 }
 
-/// The raw CID of a key, if the key is exactly what [`ShardingScheme::block_paths`] would use for it.
+/// Decodes a block's file name (without its extension) to a CID with the raw codec. Returns `None` unless the name is
+/// exactly what [`ShardingScheme::block_paths`] would use for that CID.
 pub(crate) fn decode(key: &str) -> Option<Cid> {
     let cid = Cid::new_v1(RAW, Multihash::from_bytes(&decode_key(key)?).ok()?);
     (encode_key(&cid) == key).then_some(cid)

@@ -15,7 +15,8 @@ use parking_lot::Mutex;
 #[derive(Debug)]
 pub(crate) struct PageCache {
     opened: SystemTime,
-    /// Hashes of the paths whose pages were evicted. Forgetting one only costs another read from the disk.
+    /// Hashes of the paths already evicted from the page cache. Dropping an entry is safe, and only costs another read
+    /// from the disk.
     evicted: Mutex<HashSet<u64>>,
     hasher: RandomState,
 }
@@ -25,14 +26,16 @@ impl PageCache {
         Self { opened: SystemTime::now(), evicted: Mutex::default(), hasher: RandomState::new() }
     }
 
-    /// Whether a file may be from before the open. A time in the future means that the clock was set back.
+    /// Whether a file with the modification time `modified` may have been written before the store was opened. That
+    /// includes times in the future, which mean that the clock was set back.
     pub(crate) fn is_inherited(&self, modified: SystemTime) -> bool {
         modified <= self.opened || SystemTime::now() < modified
     }
 
-    /// Evicts a file's clean pages, unless that was done before. Returns whether they are known to be gone.
+    /// Evicts a file's clean pages from the page cache, unless that was done before. Returns whether they are known to
+    /// have been evicted.
     ///
-    /// Dirty pages stay, and the next flush reports it if they can't be written.
+    /// Dirty pages stay cached. If they can't be written, the next flush fails.
     pub(crate) fn evict_once(&self, paths: &BlockPaths, file: &File) -> bool {
         if self.was_evicted(paths) {
             return true;
@@ -64,5 +67,5 @@ const fn evict(_: &File) -> bool {
     false
 }
 
-/// Keeps the set below 5 MB.
+/// The maximum number of entries in `PageCache::evicted`, which keeps that set below 5 MB.
 const EVICTED_MAX: usize = 450_000;

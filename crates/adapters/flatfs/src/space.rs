@@ -25,7 +25,7 @@ impl SpaceBudget {
         }
     }
 
-    /// Accounts for a new file.
+    /// Deducts a new file of `length` bytes from the budget. Fails if the file would use the reserve.
     pub(crate) fn take(&mut self, length: u64) -> io::Result<()> {
         let full = |text: String| io::Error::new(ErrorKind::StorageFull, text);
         self.bytes = self.bytes.checked_sub(length.max(1).next_multiple_of(self.unit)).ok_or_else(|| {

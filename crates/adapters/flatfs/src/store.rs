@@ -1,4 +1,4 @@
-//! The store.
+//! `Flatfs`, the public block store type.
 
 use std::io::{self, ErrorKind};
 use std::path::Path;
@@ -41,7 +41,7 @@ pub struct Flatfs {
 struct SharedStoreState {
     directory: FlatfsDirectory,
     flusher: DirectoryFlusher,
-    /// One permit for each read in the blocking pool.
+    /// Limits the number of this store's reads that run in tokio's blocking pool at once.
     reads: Arc<Semaphore>,
 }
 
@@ -127,7 +127,7 @@ impl Flatfs {
         Cid::new_v1(RAW, *cid.hash())
     }
 
-    /// Runs a call on a block's file, and names the file in its error.
+    /// Runs an operation on a block's file, and adds the file's path to any error.
     fn on_file<T>(
         &self,
         cid: &Cid,
@@ -156,18 +156,20 @@ impl Flatfs {
         if directory.length(paths)? != Some(length) {
             space.take(length)?;
         } else if let Ok(Some(stored)) = directory.read(paths)
-            // The length alone isn't enough: a put is also how a damaged block is repaired.
+            // Compare the contents, not just the length, because a put must also repair a damaged block.
             && stored.bytes == bytes
         {
             if !stored.is_suspect || directory.access == AccessMode::ReadOnly {
-                // A concurrent put may have written the file, and not have recorded it yet.
+                // Add the file to the next flush even though it is unchanged: a concurrent put may have just written
+                // it, and not yet added it.
                 self.shared.flusher.note(paths);
                 return Ok(());
             }
             durability = SyncMode::BeforeRename;
         }
         match directory.write(paths, bytes, durability).map_err(quota_as_full) {
-            // A member must be able to replay its log on a full volume.
+            // There is no space for a second copy, so rewrite the identical file in place. A member must be able to
+            // replay its log on a full volume.
             Err(error) if error.kind() == ErrorKind::StorageFull && durability == SyncMode::BeforeRename => {
                 directory.rewrite_in_place(paths, bytes).map_err(quota_as_full)?;
             }
@@ -202,7 +204,8 @@ impl CidStore for Flatfs {
                 let _permit = permit;
                 store.read(&cid)
             };
-            // A runtime that is shutting down cancels the task, which says nothing about the block.
+            // If the task is cancelled because the runtime is shutting down, don't report that as a read error: fall
+            // back to reading on this thread.
             if let Ok(result) = runtime.spawn_blocking(read).await {
                 return result;
             }
@@ -245,5 +248,5 @@ impl CidStore for Flatfs {
     }
 }
 
-/// A quarter of the threads that tokio's blocking pool has by default.
+/// The maximum number of a store's reads in tokio's blocking pool: a quarter of the pool's default thread limit.
 const POOLED_READS_MAX: usize = 128;

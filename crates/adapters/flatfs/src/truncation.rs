@@ -3,8 +3,8 @@
 use blockraft_blocks::Multihash;
 use cid::Cid;
 
-/// Whether a file of `length` bytes is too short for the block. Only an identity CID has the block's length. Other CIDs
-/// reveal whether the block is empty, if their hash function is built in.
+/// Whether a file of `length` bytes is known to be too short for the block `cid`. Only an identity CID reveals the
+/// block's length. For other CIDs, only an empty file can be detected, and only if their hash function is built in.
 pub(crate) fn is_truncated(cid: &Cid, length: u64) -> bool {
     let hash = cid.hash();
     if hash.code() == IDENTITY {

@@ -11,16 +11,17 @@ use crate::frame::{ChecksumSalt, Frame, GroupLogUpdate};
 use crate::reader::EntryReader;
 use crate::segment::{Segment, SegmentName};
 
-/// The end of the log. It must not be used after an error.
+/// Appends frames (atomic batches of log changes) to the last segment. It must not be used after an error.
 #[derive(Debug)]
 pub(crate) struct LogAppender {
-    /// `None` until the first frame of a new log.
+    /// The segment that is being appended to; `None` until the first frame of a new log is written.
     tail: Option<TailSegment>,
     frames: u64,
-    /// The first frame of the oldest segment that the log needs. Each frame records it.
+    /// Identifies the oldest segment that the log still needs, by the number of its first frame. Written to every frame
+    /// header.
     pub(crate) oldest: u64,
-    /// The total length of the frames since the last large one. At most this many zeros are written ahead, because a
-    /// large frame would waste them.
+    /// The total size of the small frames written since the last large one. It limits how many zeros are written to
+    /// pre-extend the file, since zeroing only pays off while frames are small.
     small_bytes: u64,
     watermark: WriteCountWatermark,
     tuning: AppenderOptions,
@@ -28,7 +29,7 @@ pub(crate) struct LogAppender {
 }
 
 impl LogAppender {
-    /// Continues after the last of `frames` intact frames, and cuts off the bytes after it.
+    /// Prepares to append after the last intact frame, whose number is `frames`, and truncates the last segment there.
     pub(crate) fn resume(
         reader: &EntryReader,
         frames: u64,
@@ -42,7 +43,8 @@ impl LogAppender {
             last.map(|last| TailSegment { segment: Arc::clone(&last.segment), end: last.bytes, length: last.bytes });
         drop(index);
         if let Some(TailSegment { segment, end, .. }) = &tail {
-            // Otherwise the sectors of a torn frame could mix with those of the next frame, which gets the same number.
+            // Durably remove any torn frame. Otherwise its sectors could mix with those of the next frame, which gets
+            // the same number.
             segment.file.truncate(*end)?;
             segment.file.sync()?;
         }
@@ -69,7 +71,8 @@ impl LogAppender {
             }
         };
         if tail.end == 0 {
-            // Only the watermark can show that the last segment is missing.
+            // Sync the watermark (the count of acknowledged frames) for a segment's first frame. Without it, recovery
+            // couldn't notice if this new last segment went missing.
             urgency = WatermarkSyncMode::Now;
         }
         let frame = Frame::encode(tail.segment.name.salt, self.frames, self.oldest, changes);
@@ -97,16 +100,18 @@ impl LogAppender {
 /// The parameters that tests can override.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AppenderOptions {
-    /// A segment that holds this many bytes takes no more frames.
+    /// The maximum size in bytes at which a segment is closed and a new one is started.
     pub(crate) segment_bytes: u64,
-    /// The size of the frames in which entries are copied out of old segments, and the least that a call may copy.
+    /// The size of the frames in which live entries are copied out of old segments. Each log compaction may copy at
+    /// least this many bytes.
     pub(crate) copy_bytes: u64,
-    /// Chooses the salt of the segment with this first frame.
+    /// Chooses the checksum salt for a new segment, given the number of its first frame.
     pub(crate) salt: fn(u64) -> ChecksumSalt,
 }
 
 impl AppenderOptions {
-    /// Only whole segments are freed, so a small log, as on a small volume, needs small ones.
+    /// Returns the size at which to start a new segment, given the log's `live_bytes`. Space is freed only in whole
+    /// segments, so a small log (for example on a small volume) needs small segments.
     fn segment_limit(&self, live_bytes: u64) -> u64 {
         (live_bytes / 4).max(SEGMENT_BYTES_MIN).min(self.segment_bytes)
     }
@@ -122,11 +127,11 @@ impl Default for AppenderOptions {
     }
 }
 
-/// The last segment.
+/// The last segment of the log, to which frames are appended.
 #[derive(Debug)]
 struct TailSegment {
     segment: Arc<Segment>,
-    /// The end of the last frame.
+    /// The file offset of the end of the last frame.
     end: u64,
     /// The length of the file, which has zeros after `end`.
     length: u64,
@@ -134,8 +139,8 @@ struct TailSegment {
 
 const SEGMENT_BYTES_MIN: u64 = 4 << 20;
 
-/// The largest frame after which zeros are written ahead. For a larger frame, writing its space twice costs as much as
-/// the metadata update.
+/// The maximum size of a frame after which the file is pre-extended with zeros, to spare later syncs a metadata update.
+/// For a larger frame, writing its space twice costs as much as that update.
 const SMALL_FRAME_BYTES: u64 = 128 << 10;
 const ZERO_BYTES_MAX: u64 = 1 << 20;
 static ZEROS: [u8; 64 << 10] = [0; _];

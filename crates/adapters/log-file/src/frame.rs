@@ -1,4 +1,5 @@
-//! The encoding of a frame: a header, a table, and entries.
+//! The encoding of a frame, the unit that the log writes and syncs atomically: a header, a table of the changed groups,
+//! and their entries.
 
 use std::io::IoSlice;
 
@@ -8,12 +9,12 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// A frame that is ready to be written. It borrows the bodies.
+/// An encoded frame that is ready to be written. It borrows the entries' bodies instead of copying them.
 pub(crate) struct Frame<'a> {
     pub(crate) table: Vec<FrameGroupRow>,
-    /// The header and the table.
+    /// The encoded frame header, followed by the encoded table of changed groups.
     front: Vec<u8>,
-    /// The entry heads, each followed by its checksum (seal).
+    /// The encoded metadata of the entries, each followed by its checksum.
     heads: Vec<u8>,
     bodies: Vec<&'a [u8]>,
 }
@@ -70,33 +71,33 @@ pub(crate) struct GroupLogUpdate<'a> {
     pub(crate) entries: Vec<&'a Entry>,
 }
 
-/// The start of a frame.
+/// The fixed-size header at the start of a frame.
 pub(crate) struct FrameHeader {
     pub(crate) number: u64,
-    /// The first frame of the oldest segment that the log needs.
+    /// Identifies the oldest segment that the log still needs, by the number of its first frame.
     pub(crate) oldest: u64,
     pub(crate) table_bytes: u64,
 }
 
 impl FrameHeader {
     pub(crate) fn decode(salt: ChecksumSalt, bytes: &[u8]) -> Option<Self> {
-        // Recovery tries every offset, so reject most of them without a digest.
+        // Fast path: recovery looks for a header at every offset, so check the salt before computing a checksum.
         bytes.starts_with(&salt.0.to_le_bytes()).then_some(())?;
         let [_, number, oldest, table_bytes] = salt.unseal::<[[u8; 8]; 4]>(bytes)?.map(u64::from_le_bytes);
         Some(Self { number, oldest, table_bytes })
     }
 }
 
-/// One group's row in a frame's table.
+/// The part of a frame's table that describes one changed group: its new state and the sizes of its entries.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct FrameGroupRow {
     pub(crate) group: GroupId,
     pub(crate) record: GroupRecord,
-    /// The group's entries in the frame, in their order there.
+    /// The log index and size of each of the group's entries in this frame, in the order in which they are stored.
     pub(crate) sizes: Vec<(LogIndex, EntrySize)>,
 }
 
-/// The state of a group besides its entries.
+/// A group's stored metadata: its term and vote, and the positions at which its log starts and ends.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct GroupRecord {
     pub(crate) hard_state: HardState,
@@ -117,7 +118,7 @@ impl GroupRecord {
 /// The lengths of a stored entry's parts.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct EntrySize {
-    /// The length of the head, including its checksum (seal).
+    /// The length of the entry's encoded metadata, including its checksum.
     pub(crate) head_bytes: u32,
     pub(crate) body_bytes: u32,
 }
@@ -128,7 +129,8 @@ impl EntrySize {
     }
 }
 
-/// Verifies the head and the index, but not the body.
+/// Decodes a stored entry. Verifies the checksum of its metadata and that it has the log index `index`, but doesn't
+/// verify its body.
 pub(crate) fn decode_entry(salt: ChecksumSalt, index: LogIndex, size: EntrySize, stored: &Bytes) -> Option<Entry> {
     let head: EntryMetadata = salt.unseal(stored.get(..size.head_bytes as usize)?)?;
     (head.position.index == index).then(|| Entry { head, body: stored.slice(size.head_bytes as usize..) })
@@ -139,7 +141,7 @@ pub(crate) fn decode_entry(salt: ChecksumSalt, index: LogIndex, size: EntrySize,
 pub(crate) struct ChecksumSalt(pub(crate) u64);
 
 impl ChecksumSalt {
-    /// Appends `value` and its checksum (seal) to `out`, and returns their length.
+    /// Appends the encoded `value` and its checksum to `out`, and returns the number of bytes appended.
     pub(crate) fn seal(self, value: &impl Serialize, out: &mut Vec<u8>) -> usize {
         let start = out.len();
         postcard::to_extend(value, out).expect("writing to a Vec can't fail");

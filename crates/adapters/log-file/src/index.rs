@@ -1,4 +1,5 @@
-//! The location of every entry. The writer and recovery update it in the same way, frame by frame.
+//! The in-memory index of where each log entry is stored. The writer and recovery both update it by applying one frame
+//! at a time.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,11 +9,12 @@ use blockraft_types::{GroupId, LogIndex};
 use crate::frame::{EntrySize, FrameGroupRow, GroupRecord};
 use crate::segment::Segment;
 
-/// The groups and segments of a log.
+/// The in-memory index of a log: the location of each group's entries, and the space usage of each segment.
 #[derive(Debug, Default)]
 pub(crate) struct LogFileIndex {
     pub(crate) groups: BTreeMap<GroupId, GroupIndex>,
-    /// Keyed by the number of the segment's first frame. Includes the segment of every indexed entry.
+    /// The log's segments, keyed by the number of their first frame. Includes every segment that contains an indexed
+    /// entry.
     pub(crate) segments: BTreeMap<u64, SegmentUsage>,
 }
 
@@ -21,7 +23,8 @@ impl LogFileIndex {
         self.segments.insert(segment.name.first, SegmentUsage { segment, bytes: 0, live_bytes: 0 });
     }
 
-    /// Applies a frame of `segment`, whose first entry is at `offset`.
+    /// Updates the index with a frame that was written to `segment`. `offset` is the file offset of the frame's first
+    /// entry.
     pub(crate) fn apply(&mut self, segment: u64, mut offset: u64, table: &[FrameGroupRow]) {
         let start = offset;
         let mut dropped = Vec::new();
@@ -54,7 +57,7 @@ impl LogFileIndex {
         self.segments.values().map(|usage| usage.live_bytes).sum()
     }
 
-    /// Forgets the segments before `oldest`, and returns them.
+    /// Removes the segments before `oldest` from the index, and returns them.
     pub(crate) fn take_segments_before(&mut self, oldest: u64) -> Vec<Arc<Segment>> {
         self.segments.extract_if(..oldest, |_, _| true).map(|(_, usage)| usage.segment).collect()
     }
@@ -85,7 +88,7 @@ impl EntryLocation {
 #[derive(Debug)]
 pub(crate) struct SegmentUsage {
     pub(crate) segment: Arc<Segment>,
-    /// The length of all frames.
+    /// The total size of the segment's frames, in bytes.
     pub(crate) bytes: u64,
     /// The total length of the segment's entries that are still in the index.
     pub(crate) live_bytes: u64,

@@ -27,8 +27,8 @@
 //!    `blockraft-page-cache`).
 //! 3. Corruption is reported. Opening verifies everything that the log still needs, and each later read is verified
 //!    again. A damaged log is left unchanged.
-//! 4. Lost frames and segments are detected. A frame was acknowledged if another frame or segment follows it, or if
-//!    the *watermark* file counts it.
+//! 4. Lost frames and segments are detected. A frame was acknowledged if another frame or segment follows it, or if the
+//!    frame count in the *watermark* file includes it.
 //!
 //! The watermark is written before each receipt. It takes a second sync for each new term, vote or segment, and for every
 //! 32nd frame. After a power failure (but not a process crash) it may therefore lag, as in the other engines. If the disk
@@ -41,8 +41,9 @@
 //!   Opening reads all entries, and on Linux the last segment two more times.
 //! - Compaction frees whole segments, oldest first. Each frame is followed by at most one deletion, so the space of a
 //!   reset or a large compaction comes back over the next writes, or at the next start.
-//! - If a few entries, such as those of an idle group, keep several segments that are three quarters garbage, compactions
-//!   copy them to the end of the log. A call copies up to 4 MiB, or a quarter of what it drops if that is more.
+//! - If a few entries, such as those of an idle group, prevent the deletion of several segments that are three quarters
+//!   garbage, compactions copy those entries to the end of the log. A call copies up to 4 MiB, or a quarter of what it
+//!   drops if that is more.
 //! - One process per directory. The disk must write a sector of 512 bytes atomically.
 //! - There is no repair: replace the member instead. The members of a group may use different log engines.
 //!

@@ -14,13 +14,13 @@ use crate::frame::decode_entry;
 use crate::index::{EntryLocation, LogFileIndex};
 use crate::segment::Segment;
 
-/// Reads entries. Frames are never overwritten, so a read needs the index only to find them.
+/// Reads log entries. Frames are never overwritten, so a read locks the index only to locate its entries.
 #[derive(Debug)]
 pub(crate) struct EntryReader {
-    /// Never locked during I/O.
+    /// The location of each entry. This lock is never held during I/O.
     pub(crate) index: RwLock<LogFileIndex>,
     poisoned: AtomicBool,
-    /// Holds the directory's lock until the last reader is dropped.
+    /// The log's directory. Keeping it here keeps the directory locked until the last reader is dropped.
     pub(crate) volume: Arc<dyn LogFileSystem>,
 }
 
@@ -37,7 +37,8 @@ impl EntryReader {
         self.poisoned.load(Ordering::Acquire)
     }
 
-    /// Like [`LogReader::entries`], but leaves it to the caller to verify the bodies and the chain.
+    /// Like [`LogReader::entries`], but verifies only each entry's metadata. The caller must verify the bodies and the
+    /// digest chain.
     pub(crate) fn entries_with_verified_heads(
         &self,
         group: GroupId,
@@ -111,8 +112,8 @@ impl LogReader for EntryReader {
             return Err(ReadError::Poisoned);
         }
         let entries = self.entries_with_verified_heads(group, first, last, bytes_max)?;
-        // The first head was checked against the digest chain when it was loaded or written, and its checksum shows
-        // that it is unchanged.
+        // The first entry needs no digest chain check: it was checked when it was loaded or written, and its checksum
+        // shows that its metadata hasn't changed since.
         let mut chain = None;
         for entry in &entries {
             if !entry.body_matches_head() || chain.is_some_and(|chain| !entry.head.follows(chain)) {
@@ -124,7 +125,7 @@ impl LogReader for EntryReader {
     }
 }
 
-/// Neighbouring entries, which take one read and share one buffer.
+/// Entries that are close together in a segment, so that they are fetched with one read and share one buffer.
 struct AdjacentEntries {
     segment: Arc<Segment>,
     start: u64,
@@ -144,7 +145,9 @@ pub(crate) const fn damaged(group: GroupId, index: LogIndex) -> ReadError {
     ReadError::Damaged { group, index, what: "the entry is missing from its segment file, or fails its digest check" }
 }
 
-/// Enough to skip the header and table of a small frame.
+/// The maximum gap between two entries that are fetched with one read. It is enough to span the header and table of a
+/// small frame.
 const GAP_BYTES_MAX: u64 = 256;
-/// An entry that a caller keeps holds its whole buffer in memory.
+/// The maximum size of one read of adjacent entries. It is kept small because the entries share a buffer, so a caller
+/// that retains one of them keeps the whole buffer in memory.
 const RUN_BYTES_MAX: u64 = 64 << 10;

@@ -4,9 +4,10 @@ use blockraft_types::{GroupId, LogIndex};
 
 use crate::index::LogFileIndex;
 
-/// The new oldest segment, if those before it are worth deleting. Their remaining entries must be copied first.
+/// If the oldest segments are worth deleting, returns the first segment to keep. Live entries in the segments before it
+/// must be copied first.
 ///
-/// The last segment always stays.
+/// The last segment is never deleted.
 pub(crate) fn next_oldest(index: &LogFileIndex) -> Option<u64> {
     let mut oldest = None;
     let mut segments = 0;
@@ -18,7 +19,8 @@ pub(crate) fn next_oldest(index: &LogFileIndex) -> Option<u64> {
             segments += 1;
             bytes += usage.bytes;
         }
-        // The segment in which a busy group's log begins isn't worth a copy: the next compaction frees it.
+        // Copy live entries only if that frees several segments that are at least three quarters garbage. A single such
+        // segment is usually where a busy group's log begins, and the next compaction frees it without copying.
         if live_bytes == 0 || (segments > 1 && live_bytes <= bytes / 4) {
             oldest = Some(*next);
         }
@@ -26,9 +28,9 @@ pub(crate) fn next_oldest(index: &LogFileIndex) -> Option<u64> {
     oldest
 }
 
-/// The next ranges of entries to copy out of the segments before `oldest`, each with its first and last index.
+/// Returns the next entries to copy out of the segments before `oldest`, as ranges of (group, first index, last index).
 ///
-/// They hold at most `bytes_max`, or a single larger entry.
+/// The entries total at most `bytes_max` bytes, unless a single entry is larger.
 pub(crate) fn entries_before(index: &LogFileIndex, oldest: u64, bytes_max: u64) -> Vec<(GroupId, LogIndex, LogIndex)> {
     // Oldest segment first, or successive calls could copy the same entries again and again.
     let segments = index.segments.range(..oldest).filter(|(_, usage)| usage.live_bytes != 0);

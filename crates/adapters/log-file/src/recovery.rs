@@ -1,4 +1,5 @@
-//! Reads the segments at startup, and distinguishes a torn last frame from damage. It changes no content.
+//! Reads the segments at startup, and distinguishes a torn last frame from damage. Recovery doesn't change the contents
+//! of any file.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -19,18 +20,19 @@ pub(crate) struct ReplayedLog {
     pub(crate) index: LogFileIndex,
     /// The number of the last intact frame.
     pub(crate) frames: u64,
-    /// The segments whose deletion a crash has interrupted.
+    /// Segments that the log no longer needs, but that a crash kept from being deleted.
     pub(crate) obsolete: Vec<Arc<Segment>>,
 }
 
-/// Builds the index from the tables of all frames.
+/// Scans the frames of all segments, and rebuilds the in-memory index from them.
 pub(crate) fn replay(volume: &dyn LogFileSystem) -> Result<ReplayedLog, OpenError> {
     let mut names: Vec<_> = volume.names()?.iter().filter_map(|name| SegmentName::parse(name)).collect();
     names.sort_unstable();
     let mut index = LogFileIndex::default();
     let mut frames = 0;
     let mut oldest = 1;
-    // Deletions can become durable in any order, so a gap is harmless if a later frame needs nothing before it.
+    // The first frame after the last gap in the frame numbers. Segment deletions can become durable in any order, so a
+    // gap is harmless if the log no longer needs any segment before it.
     let mut complete_from = 1;
     let mut obsolete = Vec::new();
     for name in &names {
@@ -46,7 +48,9 @@ pub(crate) fn replay(volume: &dyn LogFileSystem) -> Result<ReplayedLog, OpenErro
         index.add_segment(Arc::clone(&segment));
         let is_last = Some(name) == names.last();
         if is_last {
-            // A frame whose sync failed would pass all checks in the page cache. No segment is created after a failure.
+            // Make the disk match the page cache first: a frame whose sync failed may exist only in the cache, where it
+            // would pass all checks. Only the last segment can be affected, since no segment is created after a
+            // failure.
             segment.file.reconcile()?;
         }
         let scan = SegmentScan { segment: &segment, length: segment.file.length()? };
@@ -62,7 +66,8 @@ pub(crate) fn replay(volume: &dyn LogFileSystem) -> Result<ReplayedLog, OpenErro
             oldest = frame.header.oldest;
             end = frame.end;
         }
-        // A frame is written only when the one before it is durable.
+        // A frame is written only once the previous one is durable. So if a later frame exists, the invalid frame at
+        // `end` is corrupt rather than torn.
         if is_last && scan.has_header_after(end, frames + 1)? {
             return Err(OpenError::Damaged(format!("the frame at byte {end} of {} is corrupt", name.text()).into()));
         }
@@ -96,14 +101,15 @@ pub(crate) fn load(reader: &EntryReader) -> Result<BTreeMap<GroupId, LogState>, 
     Ok(states)
 }
 
-/// A segment under inspection.
+/// A segment that recovery is scanning for frames.
 struct SegmentScan<'a> {
     segment: &'a Segment,
     length: u64,
 }
 
 impl SegmentScan<'_> {
-    /// The frame at `offset`, if it has this number, an intact header and table, and fits in the file.
+    /// Reads the frame at `offset`. Returns `None` unless it has the frame number `number`, has an intact header and
+    /// table, and fits in the file.
     fn frame_at(&self, offset: u64, number: u64) -> io::Result<Option<StoredFrame>> {
         let salt = self.segment.name.salt;
         let header = self.read(offset, HEADER_BYTES as u64)?.and_then(|bytes| FrameHeader::decode(salt, &bytes));
@@ -131,7 +137,7 @@ impl SegmentScan<'_> {
         Ok(true)
     }
 
-    /// Whether the bytes from `start` on contain the header of a frame after `number`.
+    /// Whether the file contains, at offset `start` or later, a valid frame header with a number greater than `number`.
     fn has_header_after(&self, start: u64, number: u64) -> io::Result<bool> {
         let salt = self.segment.name.salt;
         for offset in (start..self.length).step_by(CHUNK_BYTES as usize) {
@@ -144,7 +150,7 @@ impl SegmentScan<'_> {
         Ok(false)
     }
 
-    /// `None` if the file ends too early.
+    /// Reads `bytes` bytes at `offset`. Returns `None` if that range extends past the end of the file.
     fn read(&self, offset: u64, bytes: u64) -> io::Result<Option<Vec<u8>>> {
         (offset.saturating_add(bytes) <= self.length).then(|| self.segment.read(offset, bytes)).transpose()
     }

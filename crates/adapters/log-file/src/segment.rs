@@ -1,4 +1,4 @@
-//! One file of frames.
+//! A segment: one file of the log, which holds consecutive frames.
 
 use std::io;
 
@@ -53,5 +53,5 @@ impl SegmentName {
     }
 }
 
-/// Keeps frame numbers far from an overflow.
+/// The highest frame number accepted in a segment's file name, so that counting on from it can't overflow.
 const FIRST_MAX: u64 = u64::MAX / 2;

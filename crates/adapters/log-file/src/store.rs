@@ -1,4 +1,4 @@
-//! The writer of the log.
+//! `FileLog`, the log's single writer, which implements `LogStore`.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -28,15 +28,16 @@ use crate::segment::Segment;
 pub struct FileLog {
     appender: LogAppender,
     groups: BTreeMap<GroupId, LogState>,
-    /// Segments to delete when no read uses them, oldest first.
+    /// Segments that the log no longer needs, oldest first. Each is deleted once no reader is using it.
     obsolete: Vec<Arc<Segment>>,
     copy_bytes: u64,
-    /// Declared last, so that the other files are closed before the lock is released.
+    /// The reader, which owns the directory's lock. It is declared last, so that the other files are closed before the
+    /// lock is released.
     pub(crate) reader: Arc<EntryReader>,
 }
 
 impl FileLog {
-    /// [`open`](Self::open) as the function that `on_disk` of a `RaftNode`'s builder takes.
+    /// Returns a function that calls [`open`](Self::open), to pass to `on_disk` of a `RaftNode`'s builder.
     pub fn opener() -> impl FnOnce(&Path) -> Result<Self, Cause> + Send + 'static {
         |path| Ok(Self::open(path)?)
     }
@@ -46,8 +47,8 @@ impl FileLog {
     ///
     /// The member keeps its term, vote and entries, and downloads nothing. The migration needs free space for a second
     /// copy of the log, and then deletes the old one. After a crash, exactly one of the engines opens the complete log,
-    /// and this function continues. `previous` is called only if the directory holds another engine's log, and
-    /// must open the path that it is given.
+    /// and this function resumes the migration. `previous` is called only if the directory holds another engine's log,
+    /// and must open the path that it is given.
     ///
     /// To go back, use `RedbLog::migrating_from(FileLog::opener())`. There is no migration to RocksDB.
     pub fn migrating_from<L: LogStore>(
@@ -56,7 +57,8 @@ impl FileLog {
         |path| open_or_migrate(path, DirectoryLogEngine::File, |path| Ok(Self::open(path)?), previous)
     }
 
-    /// Opens and verifies the log in `directory`, or creates one if the directory is missing or empty. Blocks.
+    /// Opens and verifies the log in `directory`, or creates one if the directory is missing or empty. This call
+    /// blocks.
     ///
     /// A wiped directory gives an empty log, with which an existing member must not vote. `RaftNode` refuses that; other
     /// callers have to check that the log has their group.
@@ -86,7 +88,7 @@ impl FileLog {
         Ok(log)
     }
 
-    /// Writes one frame. An error poisons the store.
+    /// Durably writes `changes` as one frame. An error poisons the store.
     fn write(&mut self, changes: Vec<GroupLogUpdate<'_>>) -> Result<(), Cause> {
         let old_vote = |group| self.groups.get(group).map(|old| old.hard_state);
         let has_new_vote = changes.iter().any(|new| old_vote(&new.group) != Some(new.state.hard_state));
@@ -94,7 +96,8 @@ impl FileLog {
         self.appender.append(&self.reader, &changes, urgency).map_err(|error| self.fail(error))?;
         self.groups.extend(changes.into_iter().map(|change| (change.group, change.state)));
         self.obsolete.extend(self.reader.index.write().take_segments_before(self.appender.oldest));
-        // A deletion delays the next frame. One deletion per frame is enough, since a frame starts at most one segment.
+        // Delete at most one obsolete segment per write, since each deletion delays the next write. One is enough to
+        // keep up, because a write starts at most one new segment.
         self.delete_a_segment().map(drop).map_err(|error| self.fail(error))
     }
 
@@ -109,7 +112,8 @@ impl FileLog {
         'ranges: for (group, mut first, last) in ranges {
             while first <= last {
                 let entries = match self.reader.entries(group, first, last, self.copy_bytes) {
-                    // The copy only frees space sooner. The segment stays until a compaction drops the damaged entry.
+                    // Stop copying at a damaged entry, without failing: copying only frees space sooner. The entry's
+                    // segment stays until a compaction drops the entry.
                     Err(ReadError::Damaged { .. }) => break 'ranges,
                     entries => entries.map_err(|error| self.fail(error))?,
                 };
@@ -122,7 +126,8 @@ impl FileLog {
         if oldest == self.appender.oldest {
             return Ok(());
         }
-        // The only record of an idle group may be in one of the old segments.
+        // Write every group's state again, because the only copy of an idle group's state may be in a segment that is
+        // about to be deleted.
         let restate = |(group, state): (&GroupId, &LogState)| GroupLogUpdate {
             group: *group,
             state: state.clone(),
@@ -135,10 +140,11 @@ impl FileLog {
     /// Deletes one obsolete segment, and returns whether there was one. This needs no sync: recovery deletes any
     /// segment that reappears after a crash.
     fn delete_a_segment(&mut self) -> std::io::Result<bool> {
-        // No new read can find an obsolete segment.
+        // Find a segment that no reader is using. An obsolete segment is no longer in the index, so no new read can
+        // start on it.
         let unused = self.obsolete.iter().position(|segment| Arc::strong_count(segment) == 1);
         let Some(unused) = unused else { return Ok(false) };
-        // Closes the file first, for Windows.
+        // For Windows: drop the segment, which closes its file, before deleting the file.
         let name = self.obsolete.remove(unused).name;
         self.reader.volume.remove(&name.text()).map(|()| true)
     }
@@ -148,7 +154,8 @@ impl FileLog {
         error.into()
     }
 
-    /// The entry at `index` as an anchor, or the anchor of `state` itself.
+    /// Returns the position and chain digest of the entry at `index`. If that is the last compacted entry, takes them
+    /// from `state.anchor`.
     fn anchor_at(&self, group: GroupId, state: &LogState, index: LogIndex) -> Result<Anchor, ReadError> {
         if index == state.anchor.position.index {
             return Ok(state.anchor);

@@ -10,10 +10,11 @@ use blockraft_types::BodyDigest;
 use parking_lot::Mutex;
 use redb::{BackendError, StorageBackend};
 
-/// A file whose pages must read as they were last written, or first read.
+/// A file wrapper that detects corruption: a read fails if a page differs from what was last written to it, or first
+/// read from it.
 pub(crate) struct PageVerifyingFile<F> {
     file: F,
-    /// By page number.
+    /// The expected digest of each page, by page number.
     digests: Mutex<HashMap<u64, BodyDigest>>,
 }
 
@@ -64,7 +65,8 @@ impl<F> fmt::Debug for PageVerifyingFile<F> {
     }
 }
 
-/// redb reads and writes whole pages, except for its header in page 0.
+/// Returns the number and digest of each page in `bytes`, which start at `offset`. Skips page 0, which holds redb's
+/// header and is the only page that redb doesn't read and write whole.
 fn pages(offset: u64, bytes: &[u8]) -> impl Iterator<Item = (u64, BodyDigest)> {
     (offset / PAGE_BYTES..).zip(bytes.chunks(PAGE_BYTES as usize).map(BodyDigest::of)).filter(|(page, _)| *page != 0)
 }

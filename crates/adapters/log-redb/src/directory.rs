@@ -46,8 +46,8 @@ impl LockedDirectory {
         self.allows_pieces.load(Ordering::Relaxed)
     }
 
-    /// Durably raises the format version to the one that allows pieces, if necessary. From then on, earlier releases
-    /// refuse the log.
+    /// Durably upgrades the log to format 2, which allows splitting large entry bodies into pieces, unless it has that
+    /// format already. From then on, earlier releases refuse to open the log.
     pub(crate) fn allow_pieces(&self) -> io::Result<()> {
         if !self.allows_pieces() {
             raise_format(&self.files, DirectoryLogEngine::Redb, PIECES_VERSION)?;

@@ -37,7 +37,8 @@ impl RedbLogEngine {
     ) -> Result<Self, OpenError> {
         let mut builder = Builder::new();
         builder.set_cache_size(cache_bytes).set_check_integrity_on_open(true);
-        // This is the only call in which redb sees unverified bytes.
+        // Catch panics, since redb can panic on a damaged file. This is the only call in which it reads unverified
+        // bytes.
         let opened = catch_unwind(AssertUnwindSafe(|| builder.create_with_backend(PageVerifyingFile::new(file))));
         let database = opened.map_err(|_| OpenError::Damaged("redb panicked".into()))?.map_err(OpenError::of)?;
         Ok(Self { database, poisoned: AtomicBool::new(false), directory })
@@ -51,7 +52,7 @@ impl RedbLogEngine {
         self.poisoned.load(Ordering::Acquire)
     }
 
-    /// Makes `change` durable, with one sync.
+    /// Runs `change` in a write transaction, and commits it durably with one sync.
     pub(crate) fn write(
         &self,
         change: impl FnOnce(&mut TableWriter<'_>) -> Result<(), redb::Error>,
@@ -61,7 +62,7 @@ impl RedbLogEngine {
         Ok(transaction.commit()?)
     }
 
-    /// Verifies all rows and pieces. Returns the groups, and the number of the last transaction.
+    /// Reads and verifies the whole database. Returns the state of each group, and the number of the last transaction.
     pub(crate) fn load(&self) -> Result<(BTreeMap<GroupId, LogState>, u64), redb::Error> {
         let mut groups = BTreeMap::new();
         let mut transactions = 0;
@@ -90,7 +91,8 @@ impl RedbLogEngine {
         Ok((groups, transactions))
     }
 
-    /// The entry at `index` as an anchor, or the anchor of `state` itself.
+    /// Returns the position and chain digest of the entry at `index`. If that is the last compacted entry, takes them
+    /// from `state.anchor`.
     pub(crate) fn anchor_at(&self, group: GroupId, state: &LogState, index: LogIndex) -> Result<Anchor, ReadError> {
         if index == state.anchor.position.index {
             return Ok(state.anchor);

@@ -47,7 +47,8 @@ impl OpenError {
         }
     }
 
-    /// Distinguishes a temporary failure, such as a full disk, from a file that is missing, truncated or corrupt.
+    /// Converts a redb error, distinguishing a temporary failure, such as a full disk, from a file that is missing,
+    /// truncated or corrupt.
     pub(crate) fn of(error: impl Into<redb::Error>) -> Self {
         use io::ErrorKind::{InvalidData, NotFound, UnexpectedEof};
         match error.into() {
@@ -58,7 +59,8 @@ impl OpenError {
     }
 }
 
-/// redb's error has no source, which would hide a full disk or damage from the member.
+/// Unwraps a redb error into the underlying I/O error or a `DataDamageError`. redb's error has no `source`, so the
+/// member couldn't otherwise recognize a full disk or corruption.
 pub(crate) fn cause_of(error: redb::Error) -> Cause {
     match error {
         redb::Error::Io(error) if error.kind() == io::ErrorKind::InvalidData => DataDamageError::new(error).into(),

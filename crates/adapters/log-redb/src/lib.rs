@@ -52,8 +52,9 @@
 //! pieces of an entry are not empty and leave no gap. The length and digest in the head cover the whole body, so a
 //! missing or damaged piece makes the entry damaged. A row and its pieces are written and removed in one transaction.
 //!
-//! The writer cuts pieces that fill pages of 4 to 64 KiB, and only where that saves space. It cuts none in a transaction
-//! of less than 16,000 bytes, so a log of single 4 KiB entries takes twice their size. Readers accept any cut.
+//! The writer cuts pieces that fill pages of 4 to 64 KiB, and only where that saves space. It cuts none in a
+//! transaction of less than 16,000 bytes, so a log of single 4 KiB entries takes twice their size. Readers accept
+//! pieces of any size.
 //!
 //! A new log has format 1. The version is raised to 2 just before the first piece is written, which takes two more
 //! syncs once, and is never lowered. An entry of less than 4,076 bytes, including its head and digest, has no pieces.

@@ -1,21 +1,23 @@
 //! Cuts the body of a large entry into pieces that fill redb's pages. The crate's documentation describes the format.
 //!
 //! redb gives a row that exceeds 4 KiB a page of its own, whose size is a power of two. Only the writer depends on the
-//! sizes in this file: readers accept any cut, so a change of these sizes is no change of the format.
+//! sizes in this file: readers accept pieces of any size, so changing these sizes doesn't change the format.
 
 use redb::TableDefinition;
 
-/// The group, the log index, and the offset of the piece in the body.
+/// The key of one piece of a large entry's body: the group, the log index, and the piece's offset in the body.
 pub(crate) type PieceKey = (u32, u64, u32);
 
-/// Created with the first piece. It is a separate table, so that the short rows of adjacent entries share pages.
+/// The table for the pieces of large entry bodies, created when the first piece is written. It is separate from the
+/// main table, so that the short rows of adjacent entries there can share pages.
 pub(crate) const PIECES: TableDefinition<'_, PieceKey, &[u8]> = TableDefinition::new("pieces");
 
-/// Given the lengths of a sealed head, of its body and of all bodies in the transaction, returns the lengths of the pieces.
-/// The row holds the rest.
+/// A function that decides how to split an entry's body into pieces. It takes the length of the entry's encoded
+/// metadata (with its digest), of its body, and of all bodies in the transaction, and returns the lengths of the
+/// pieces. The rest of the body stays in the entry's main row.
 pub(crate) type PieceLayout = fn(usize, usize, usize) -> Vec<usize>;
 
-/// The [`PieceLayout`] of every log outside tests.
+/// The production [`PieceLayout`]: splits a body into pieces that fill whole redb pages, but only if that saves space.
 pub(crate) fn fill_pages(head_bytes: usize, body_bytes: usize, transaction_bytes: usize) -> Vec<usize> {
     let leaf_bytes = |rest: usize| ROW_OVERHEAD_BYTES + head_bytes + rest;
     let mut pieces = Vec::new();
@@ -32,7 +34,8 @@ pub(crate) fn fill_pages(head_bytes: usize, body_bytes: usize, transaction_bytes
         rest -= piece;
         pages_bytes += page;
     }
-    // A row of more than half a page shares its page with no row of the same size.
+    // Estimate the space for the entry's main row. A row larger than half a page can't share its page with another row
+    // of that size, so count the whole page.
     let row = if leaf_bytes(rest) > PAGE_BYTES / 2 { leaf_bytes(rest).next_power_of_two() } else { leaf_bytes(rest) };
     if whole.next_power_of_two() <= pages_bytes + row {
         pieces.clear();
@@ -42,16 +45,17 @@ pub(crate) fn fill_pages(head_bytes: usize, body_bytes: usize, transaction_bytes
 
 const PAGE_BYTES: usize = 4096;
 
-/// Smaller transactions write no pieces: updating the `pieces` table rewrites a path of its B-tree, which would slow
-/// them down.
+/// The minimum total size of the entry bodies in a transaction for any of them to be split into pieces. Updating the
+/// `pieces` table rewrites a path of its B-tree, which would slow down smaller transactions.
 const TRANSACTION_BYTES_MIN: usize = 16_000;
 
-/// With one size for nearly all pages, new entries of any length fit into the space of compacted ones.
+/// The maximum page size for one piece of an entry's body. With this limit nearly all pages have the same size, so new
+/// entries of any length can reuse the space of compacted ones.
 const PIECE_PAGE_BYTES_MAX: usize = 64 << 10;
 
-/// A leaf with one row has a header of 4 bytes, the length of the value in 4 bytes, and the key.
+/// The overhead of a redb leaf page with a single row: a 4-byte header, a 4-byte value length, and the key.
 const ROW_OVERHEAD_BYTES: usize = 8 + 12;
 const PIECE_OVERHEAD_BYTES: usize = 8 + 16;
 
-/// An entry stays in one row if the unused part of its page is at most an eighth of the row.
+/// An entry isn't split into pieces if the unused part of its page would be at most an eighth of the row's size.
 const WASTE_DIVISOR: usize = 8;

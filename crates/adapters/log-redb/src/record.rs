@@ -1,11 +1,13 @@
-//! The rows of the database: a postcard value, its digest, and for an entry its body or the end of it.
+//! The encoding of the database's rows: a postcard value and its digest. In an entry's row, these are followed by the
+//! body, or by the part of it that isn't stored in separate pieces.
 
 use blockraft_log::{Anchor, LogState};
 use blockraft_types::{BodyDigest, Entry, EntryMetadata, GroupId, HardState, LogIndex};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// The data of a group besides its entries; written with every change of the group.
+/// A group's stored metadata: its term and vote, and where its log starts and ends. Rewritten with every change to the
+/// group.
 pub(crate) struct GroupRecord {
     /// The number of the transaction that wrote the record.
     pub(crate) transaction: u64,
@@ -26,7 +28,8 @@ impl GroupRecord {
     }
 }
 
-/// Verifies the head and the index. Also returns the part of the body that is in the row.
+/// Decodes an entry's metadata from its row, and verifies its digest and log index. Also returns the part of the body
+/// that is stored in the row.
 pub(crate) fn decode_head(index: LogIndex, row: &[u8]) -> Option<(EntryMetadata, &[u8])> {
     unseal::<EntryMetadata>(row).filter(|(head, _)| head.position.index == index)
 }

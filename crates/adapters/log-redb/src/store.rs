@@ -1,4 +1,4 @@
-//! The writer of the log.
+//! `RedbLog`, the log's single writer, which implements `LogStore`.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -36,7 +36,7 @@ pub struct RedbLog {
 }
 
 impl RedbLog {
-    /// [`open`](Self::open) as the function that `on_disk` of a `RaftNode`'s builder takes.
+    /// Returns a function that calls [`open`](Self::open), to pass to `on_disk` of a `RaftNode`'s builder.
     pub fn opener() -> impl FnOnce(&Path) -> Result<Self, Cause> + Send + 'static {
         |path| Ok(Self::open(path)?)
     }
@@ -45,15 +45,16 @@ impl RedbLog {
     ///
     /// The member keeps its term, vote and entries, and downloads nothing. The migration needs free space for a second
     /// copy of the log, and then deletes the old one. After a crash, exactly one of the engines opens the complete log,
-    /// and this function continues. `previous` is called only if the directory holds another engine's log, and
-    /// must open the path that it is given.
+    /// and this function resumes the migration. `previous` is called only if the directory holds another engine's log,
+    /// and must open the path that it is given.
     pub fn migrating_from<L: LogStore>(
         previous: impl FnOnce(&Path) -> Result<L, Cause> + Send + 'static,
     ) -> impl FnOnce(&Path) -> Result<Self, Cause> + Send + 'static {
         |path| open_or_migrate(path, shared::DirectoryLogEngine::Redb, |path| Ok(Self::open(path)?), previous)
     }
 
-    /// Opens and verifies the log in `directory`, or creates one if the directory is missing or empty. Blocks.
+    /// Opens and verifies the log in `directory`, or creates one if the directory is missing or empty. This call
+    /// blocks.
     ///
     /// A wiped directory gives an empty log, with which an existing member must not vote. `RaftNode` refuses that; other
     /// callers have to check that the log has their group.
@@ -63,7 +64,8 @@ impl RedbLog {
     pub fn open(directory: impl AsRef<Path>) -> Result<Self, OpenError> {
         let backend = || {
             let file = File::options().read(true).write(true).open(directory.as_ref().join(DATABASE))?;
-            // A transaction whose sync failed would pass all checks in the page cache.
+            // Make the disk match the page cache first: a transaction whose sync failed may exist only in the cache,
+            // where it would pass all checks.
             reconcile(&file, ..)?;
             Ok(FileBackend::new(file))
         };

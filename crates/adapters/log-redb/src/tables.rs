@@ -1,4 +1,5 @@
-//! The rows and pieces of entries, as one transaction sees them.
+//! Reads and writes log entries within a redb transaction. A large entry is stored as a main row plus separate pieces
+//! of its body.
 
 use std::io;
 use std::ops::RangeInclusive;
@@ -13,13 +14,15 @@ use crate::directory::LockedDirectory;
 use crate::pieces::{PIECES, PieceKey};
 use crate::record::{decode_head, seal, verify_body};
 
-/// By group and log index. A group's record is at [`RECORD`].
+/// The main table, with one row per entry, keyed by group and log index. A group's metadata record is stored at the
+/// index [`RECORD`].
 pub(crate) const ROWS: TableDefinition<'_, (u32, u64), &[u8]> = TableDefinition::new("log");
 
-/// No entry has this index.
+/// The log index under which a group's metadata record is stored. No entry uses this index.
 pub(crate) const RECORD: u64 = 0;
 
-/// The tables of a write transaction. One that only appends small entries never opens the table of pieces.
+/// Writes entries within a write transaction. The `pieces` table is opened lazily, so a transaction that only appends
+/// small entries never opens it.
 pub(crate) struct TableWriter<'a> {
     pub(crate) rows: Table<'a, (u32, u64), &'static [u8]>,
     pieces: Option<Table<'a, PieceKey, &'static [u8]>>,
@@ -32,7 +35,7 @@ impl<'a> TableWriter<'a> {
         Ok(Self { rows: transaction.open_table(ROWS)?, pieces: None, transaction, directory })
     }
 
-    /// Returns the number of bytes in the entry's row and pieces.
+    /// Stores an entry, splitting its body into pieces as `layout` decides. Returns the total number of bytes stored.
     pub(crate) fn insert(
         &mut self,
         group: GroupId,
@@ -54,7 +57,7 @@ impl<'a> TableWriter<'a> {
         Ok(bytes as u64)
     }
 
-    /// Removes entries with all their pieces.
+    /// Removes a group's entries in the range `indexes`, including any separately stored pieces of their bodies.
     pub(crate) fn remove(&mut self, group: GroupId, indexes: RangeInclusive<u64>) -> Result<(), redb::Error> {
         let (first, last) = indexes.into_inner();
         self.rows.retain_in((group.0, first)..=(group.0, last), |_, _| false)?;
@@ -75,7 +78,8 @@ impl<'a> TableWriter<'a> {
     }
 }
 
-/// Joins entries from their rows and pieces. It opens the table of pieces for the first entry that has any.
+/// Reassembles entries from their main rows and the separately stored pieces of their bodies. The `pieces` table is
+/// opened only once an entry needs it.
 pub(crate) struct EntryReassembler<'a> {
     transaction: &'a ReadTransaction,
     pieces: Option<ReadOnlyTable<PieceKey, &'static [u8]>>,
@@ -87,7 +91,8 @@ impl<'a> EntryReassembler<'a> {
         Self { transaction, pieces: None, pieces_read: 0 }
     }
 
-    /// Returns `None` if the entry is damaged. The caller has to check the digest chain.
+    /// Reassembles the entry at `index` from its main `row` and its pieces. Returns `None` if the entry is damaged. The
+    /// caller must check the digest chain.
     pub(crate) fn entry(&mut self, group: GroupId, index: LogIndex, row: &[u8]) -> Result<Option<Entry>, redb::Error> {
         let Some((head, end)) = decode_head(index, row) else { return Ok(None) };
         let Some(pieces_bytes) = (head.body_bytes as usize).checked_sub(end.len()) else { return Ok(None) };
@@ -105,7 +110,8 @@ impl<'a> EntryReassembler<'a> {
         Ok(verify_body(head, body))
     }
 
-    /// Whether every piece belongs to an entry. Call this after each entry has been read exactly once.
+    /// Whether all stored body pieces have been read, which shows that none is orphaned. Call this after reading each
+    /// entry exactly once.
     pub(crate) fn has_read_all_pieces(&mut self) -> Result<bool, redb::Error> {
         let stored = self.pieces()?.map(ReadableTableMetadata::len).transpose()?;
         Ok(stored.unwrap_or(0) == self.pieces_read)

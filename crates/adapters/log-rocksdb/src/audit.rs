@@ -12,7 +12,7 @@ use crate::record::{GroupRecord, RecordDamage, decode_entry};
 /// Why a database isn't a valid log.
 #[derive(Debug)]
 pub(crate) enum LogAuditError {
-    /// An entry or a record isn't as it was written.
+    /// A log entry or a group's metadata record is corrupt.
     Damaged { group: GroupId, index: LogIndex, what: &'static str },
     /// The database has a key that isn't part of a log.
     ForeignKey,
@@ -27,7 +27,7 @@ pub(crate) fn audit(db: &DB) -> Result<BTreeMap<GroupId, LogState>, LogAuditErro
     for (group, record) in &records {
         states.insert(*group, LogState::empty(record.hard_state, record.anchor));
     }
-    // Entry keys sort first: all keys before the first group record belong to entries.
+    // Entry keys sort before the keys of group records, so the scan can stop at the first group record.
     for item in db.iterator(IteratorMode::Start) {
         let (key, value) = item.map_err(failed)?;
         let (group, index) = match key::parse(&key) {
@@ -51,7 +51,8 @@ pub(crate) fn audit(db: &DB) -> Result<BTreeMap<GroupId, LogState>, LogAuditErro
     Ok(states)
 }
 
-/// The records of all groups, without the entries: enough to compare two views of a database.
+/// Reads the metadata records of all groups, but no entries. That is enough to check that two opens of a database see
+/// the same state.
 pub(crate) fn records(db: &DB) -> Result<BTreeMap<GroupId, GroupRecord>, LogAuditError> {
     let mut records = BTreeMap::new();
     let first = key::group(GroupId(0));

@@ -5,11 +5,11 @@
 pub struct RocksLogConfig {
     /// Size of a memtable in bytes, at least 64 KiB; RocksDB keeps at most three memtables.
     ///
-    /// A large memtable means a long replay at a start, and a small memtable means many table files.
+    /// A large memtable means a long write-ahead log replay at startup, and a small memtable means many table files.
     pub memtable_bytes: usize,
 }
 
-/// Default limit of open table files: none. A compacted log has a few dozen.
+/// The default limit on open SST files: unlimited. A regularly compacted log has only a few dozen.
 pub(crate) const OPEN_FILES_MAX: usize = usize::MAX;
 
 impl Default for RocksLogConfig {

@@ -1,4 +1,4 @@
-//! The log of one group in a damaged database, and the entries that are worth saving.
+//! Reads one group's log from a damaged database, and chooses the entries to salvage.
 
 use blockraft_log::{Anchor, Cause, LogState};
 use blockraft_types::{Entry, GroupId, HardState, LogIndex};
@@ -7,7 +7,7 @@ use rocksdb::{DB, Direction, ErrorKind, IteratorMode};
 use crate::key::{self, ParsedKey};
 use crate::record::{GroupRecord, decode_entry};
 
-/// Reads a group's log. A damaged value counts as missing; any other failure is an error.
+/// Reads a group's log from a damaged database. A corrupt value is treated as missing; any other failure is an error.
 #[derive(Clone, Copy)]
 pub(crate) struct DamagedLog<'a> {
     /// `None` if the damage keeps the database from opening.
@@ -15,7 +15,8 @@ pub(crate) struct DamagedLog<'a> {
     pub(crate) group: GroupId,
 }
 
-/// Intact entries that continue the digest chain from `anchor` to `last`; none if the two are equal.
+/// A range of intact entries, after `anchor` and up to `last`, that form an unbroken digest chain. It is empty if the
+/// two are equal.
 #[derive(Clone, Copy)]
 pub(crate) struct IntactEntryRange {
     pub(crate) anchor: Anchor,
@@ -31,10 +32,11 @@ impl DamagedLog<'_> {
         Ok(self.value(&key::entry(self.group, index))?.and_then(|value| decode_entry(self.group, index, &value).ok()))
     }
 
-    /// Chooses the entries to salvage from a log that begins after `recorded`; `None` if neither position is known.
+    /// Chooses the entries to salvage. `recorded` is the position after which the log starts according to the group's
+    /// record, and `applied` is the last applied entry. Returns `None` if both are unknown.
     ///
-    /// A log has no gaps, so only one run can be saved: the run around `applied`, or else the first. Applied entries
-    /// are saved too, since their bodies may hold the only copy of some data.
+    /// A log can't have gaps, so only one run of consecutive entries can be saved: the run around `applied`, or else
+    /// the first. Applied entries are saved too, since their bodies may hold the only copy of some data.
     pub(crate) fn best_run(
         self,
         recorded: Option<Anchor>,
@@ -76,7 +78,7 @@ impl DamagedLog<'_> {
         Ok(anchor_of(&earliest))
     }
 
-    /// The first entry, if it is intact.
+    /// Returns the position and chain digest of the group's first stored entry, if that entry is intact.
     fn first(self) -> Result<Option<Anchor>, Cause> {
         let Some(db) = self.db else { return Ok(None) };
         let start = key::entry(self.group, LogIndex::ZERO);
@@ -95,7 +97,7 @@ impl DamagedLog<'_> {
     }
 }
 
-/// The result of a read; `None` if the read met damage.
+/// Converts a RocksDB corruption error to `None`, and passes on other results.
 pub(crate) fn unless_damaged<T>(read: Result<T, rocksdb::Error>) -> Result<Option<T>, Cause> {
     match read {
         Ok(value) => Ok(Some(value)),

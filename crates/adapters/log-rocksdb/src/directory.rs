@@ -26,22 +26,23 @@ pub(crate) struct LockedDirectory {
 
 impl Drop for LockedDirectory {
     fn drop(&mut self) {
-        // Closing the file isn't enough: a child process that is just being started holds a copy of the descriptor, and
-        // therefore the lock, until its `exec`. If unlocking fails, closing the file still releases the lock.
+        // Unlock explicitly. Closing the file isn't enough: a newly forked child process holds a copy of the
+        // descriptor, and therefore the lock, until it calls `exec`. If unlocking fails, closing the file still
+        // releases the lock.
         let _ = self.lock.unlock();
     }
 }
 
-/// The content of the version record.
+/// The result of reading the log directory's `FORMAT` file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FormatVersionRecord {
-    /// The version written by this program.
+    /// The format version that this release writes.
     Ours,
-    /// A later version.
+    /// A format version from a later release.
     Newer(u32),
-    /// Not a version record of a log.
+    /// The file is corrupt, or wasn't written by this log engine.
     Foreign,
-    /// No file.
+    /// The `FORMAT` file doesn't exist.
     Missing,
 }
 
@@ -72,7 +73,7 @@ impl LockedDirectory {
         self.path.join("db")
     }
 
-    /// The groups with a watermark in the directory.
+    /// Lists the groups that have a watermark file in the directory.
     pub(crate) fn watermarks(&self) -> io::Result<Vec<GroupId>> {
         let mut groups = Vec::new();
         for entry in fs::read_dir(&self.path)? {
@@ -82,7 +83,7 @@ impl LockedDirectory {
         Ok(groups)
     }
 
-    /// Writes the version record, and makes it durable with all names in the directory.
+    /// Durably writes the `FORMAT` file. This also syncs the directory, and so makes its other entries durable.
     pub(crate) fn write_format(&self) -> io::Result<()> {
         let mut bytes = Vec::from(*MAGIC);
         bytes.extend_from_slice(&VERSION.to_le_bytes());
@@ -90,7 +91,7 @@ impl LockedDirectory {
         durable_file::replace_with(&format_path(&self.path), &bytes, &self.path.join("FORMAT.new"), File::create)
     }
 
-    /// Makes the names in the directory durable.
+    /// Syncs the directory, so that newly created or renamed files survive a power cut.
     pub(crate) fn sync(&self) -> io::Result<()> {
         sync_directory(&self.path)
     }
@@ -131,7 +132,7 @@ fn format_path(path: &Path) -> PathBuf {
 }
 
 const MAGIC: &[u8; 8] = b"brlogdir";
-/// The version that the program reads and writes.
+/// The log directory format version that this release reads and writes.
 pub(crate) const VERSION: u32 = 1;
 
 #[cfg(test)]

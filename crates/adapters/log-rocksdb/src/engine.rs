@@ -25,14 +25,16 @@ pub(crate) fn open_untouched(path: &Path, open_files_max: usize) -> Result<DB, E
     DB::open_for_read_only(&options(RocksLogConfig::default(), open_files_max)?, path, false)
 }
 
-/// Puts large entries into blob files from now on. Any later opening reads those files.
+/// Makes RocksDB store large entries in blob files from now on. Those files stay readable however the database is
+/// opened later.
 ///
-/// A merge or a read holds an entry of each table in memory: with entries of 4 MiB, [`TABLES_MERGED`] times as much.
+/// Without blob files, a RocksDB compaction or a read keeps one entry per SST file in memory: for entries of 4 MiB, up
+/// to [`TABLES_MERGED`] times 4 MiB.
 pub(crate) fn separate_large_entries(db: &DB) -> Result<(), Error> {
     db.set_options(&[("enable_blob_files", "true"), ("min_blob_size", "65536")])
 }
 
-/// The options of every write.
+/// Returns the options used for every write, which make RocksDB sync its write-ahead log.
 pub(crate) fn synced() -> WriteOptions {
     let mut options = WriteOptions::default();
     options.set_sync(true);
@@ -40,25 +42,27 @@ pub(crate) fn synced() -> WriteOptions {
 }
 
 fn options(config: RocksLogConfig, open_files_max: usize) -> Result<Options, Error> {
-    // Options that have no setter are applied first, since parsing them starts from a fresh copy.
+    // Apply the options that have no Rust setter first, because parsing an options string starts from a fresh copy of
+    // the options.
     let mut options = Options::default().get_options_from_string(UNSET)?;
     options.set_paranoid_checks(true);
     options.set_track_and_verify_wals_in_manifest(true);
-    // RocksDB's default, which survives an ordinary torn tail; the watermark notices dropped records.
+    // This is RocksDB's default mode, which tolerates a torn tail in the write-ahead log. The watermark file detects it
+    // if this drops acknowledged writes.
     options.set_wal_recovery_mode(DBRecoveryMode::PointInTime);
-    // Recycled files would sync faster. But a replay reads their leftover old contents as records or as damage, and
-    // then drops acknowledged writes, or fails.
+    // Don't recycle write-ahead log files. They would sync faster, but a replay mistakes their leftover contents for
+    // records or for damage, and then drops acknowledged writes or fails.
     options.set_recycle_log_file_num(0);
-    // `avoid_flush_during_recovery` and `reuse_manifest_on_open` must stay off. After a failed sync, the old files may be
-    // intact only in the page cache, so an opening has to copy what it replays into new files.
+    // `avoid_flush_during_recovery` and `reuse_manifest_on_open` must stay off. After a failed sync, the old files may
+    // be intact only in the page cache, so opening the database must copy what it replays into new files.
     options.set_write_buffer_size(config.memtable_bytes);
     options.set_max_write_buffer_number(MEMTABLES_MAX);
-    // Merging tables would write entries a second and a third time, only to drop them after the log's compaction. So
-    // tables gather until the log is compacted.
+    // Delay RocksDB's compactions, so that SST files accumulate until the Raft log is compacted. Merging them earlier
+    // would rewrite entries once or twice, only to drop them soon afterwards.
     options.set_level_zero_file_num_compaction_trigger(TABLES_MERGED);
     options.set_level_zero_slowdown_writes_trigger(2 * TABLES_MERGED);
     options.set_level_zero_stop_writes_trigger(3 * TABLES_MERGED);
-    // Entries are read back for lagging followers, sequentially and seldom twice.
+    // A small block cache is enough: entries are read back for lagging followers, sequentially and seldom twice.
     let mut tables = BlockBasedOptions::default();
     tables.set_block_cache(&Cache::new_lru_cache(CACHE_BYTES));
     options.set_block_based_table_factory(&tables);
@@ -72,16 +76,18 @@ fn options(config: RocksLogConfig, open_files_max: usize) -> Result<Options, Err
     Ok(options)
 }
 
-/// A background error must remain an error (no silent resume), and data in memory and in table files carries checksums.
-/// The resume count doesn't apply to a full disk, from which RocksDB may recover by itself.
+/// RocksDB options that have no Rust setter. They stop RocksDB from silently resuming after a background error, and
+/// enable checksums for data in memory and in SST files. The resume count doesn't apply to a full disk, from which
+/// RocksDB may recover by itself.
 ///
 /// `track_and_verify_wals` must stay off. That check compares the bytes written to a file with the file's length, which
-/// is greater for a file that release 0.1.0 recycled, and then drops all later files. The manifest, the
-/// audit and the watermark notice a missing file.
+/// is greater for a file that release 0.1.0 recycled, and then drops all later files. A missing file is still detected,
+/// by RocksDB's manifest, the verification on open, and the watermark.
 const UNSET: &str = "max_bgerror_resume_count=0;verify_sst_unique_id_in_manifest=true;\
                      memtable_protection_bytes_per_key=8;block_protection_bytes_per_key=8;paranoid_file_checks=true";
 const MEMTABLES_MAX: i32 = 3;
-/// With memtables of 8 MiB, these tables hold more than the 256 MiB at which a log is compacted by default.
+/// The number of level-0 SST files at which RocksDB starts a compaction. With 8 MiB memtables, that many files hold
+/// more than the 256 MiB at which the Raft log is compacted by default.
 const TABLES_MERGED: i32 = 40;
 const CACHE_BYTES: usize = 4 << 20;
 /// The size at which RocksDB starts a new info log file. Two files are kept.
@@ -103,7 +109,8 @@ mod tests {
             let config = RocksLogConfig { memtable_bytes: 1 << 20 };
             let mut unflushed = options(config, OPEN_FILES_MAX).unwrap().get_options_from_string(writer).unwrap();
             unflushed.create_if_missing(true);
-            // The first memtable stays unflushed, as at a crash soon after the change of files.
+            // Keep the first memtable unflushed, as after a crash shortly after RocksDB switched to a new write-ahead
+            // log file.
             unflushed.set_min_write_buffer_number_to_merge(2);
             let db = DB::open(&unflushed, &dir).unwrap();
             (0..15_u8).for_each(|key| db.put_opt([key], vec![key; 100_000], &synced()).unwrap());

@@ -1,4 +1,4 @@
-//! The keys: entries ordered by group and index, then one record per group.
+//! The database's key layout: all log entries, ordered by group and index, followed by one metadata record per group.
 
 use blockraft_types::{GroupId, LogIndex};
 
@@ -18,7 +18,7 @@ pub(crate) fn entries_end(group: GroupId) -> [u8; ENTRY_KEY_BYTES] {
     entry(group, LogIndex(u64::MAX))
 }
 
-/// The key of a group's record.
+/// The key of a group's metadata record.
 pub(crate) fn group(group: GroupId) -> [u8; GROUP_KEY_BYTES] {
     let mut key = [GROUP; GROUP_KEY_BYTES];
     key[1..].copy_from_slice(&group.0.to_be_bytes());

@@ -18,7 +18,7 @@ use crate::reader::SharedDatabase;
 use crate::record::GroupRecord;
 use crate::watermark::{self, GroupCreationStage, Watermark, WatermarkContents, WatermarkRecord};
 
-/// Why a directory couldn't be made a log.
+/// Why a new log couldn't be created in a directory.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum FormatError {
@@ -54,9 +54,9 @@ pub enum FormatError {
 
 /// Why a log couldn't be opened.
 ///
-/// `Foreign…`, `Lost…`, `Watermark…` and `Damaged` mean that the node can no longer prove what it promised: it must not
-/// vote or acknowledge with this directory. When the initial verification fails, the files stay unchanged for
-/// inspection.
+/// `Foreign…`, `Lost…`, `Watermark…` and `Damaged` mean that the node may have lost votes or entries that it
+/// acknowledged: it must not vote or acknowledge with this directory. When the initial verification fails, the files
+/// stay unchanged for inspection.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum OpenError {
@@ -83,9 +83,9 @@ pub enum OpenError {
     Newer {
         /// The directory.
         path: PathBuf,
-        /// The version found.
+        /// The log's format version.
         found: u32,
-        /// The latest version that the program reads.
+        /// The latest format version that this release can read.
         known: u32,
     },
     /// Another process is using the directory.
@@ -94,7 +94,7 @@ pub enum OpenError {
         /// The directory.
         path: PathBuf,
     },
-    /// Acknowledged entries are missing at the end, and the caller didn't allow continuing without them.
+    /// Acknowledged entries are missing from the end of the log, and the caller didn't allow continuing without them.
     #[error("group {group} acknowledged its log up to at least {}, but only {left} is left of it", lost.index)]
     LostTail {
         /// The group.
@@ -103,7 +103,7 @@ pub enum OpenError {
         lost: LostLogTail,
         /// The last position of the remaining log.
         left: Position,
-        /// Why the node may not continue.
+        /// The caller's reason for refusing to continue without the lost entries.
         source: Cause,
     },
     /// The log has an entry of a later term at the index of an acknowledged entry.
@@ -111,7 +111,7 @@ pub enum OpenError {
     ForeignAcknowledged {
         /// The group.
         group: GroupId,
-        /// The last position in the watermark.
+        /// The last acknowledged log position, according to the watermark file.
         acknowledged: Position,
     },
     /// The vote in the log differs from the acknowledged vote.
@@ -119,32 +119,32 @@ pub enum OpenError {
     ForeignVote {
         /// The group.
         group: GroupId,
-        /// Term and vote in the watermark.
+        /// The acknowledged term and vote, according to the watermark file.
         acknowledged: HardState,
         /// Term and vote in the log.
         found: HardState,
     },
-    /// A whole group is missing.
+    /// A group has a watermark file, but is missing from the database.
     #[error("group {group} acknowledged its log up to {acknowledged}, but nothing is left of it")]
     LostGroup {
         /// The group.
         group: GroupId,
-        /// The last position in the watermark.
+        /// The last acknowledged log position, according to the watermark file.
         acknowledged: Position,
     },
-    /// The watermark of a group is missing.
+    /// A group's watermark file, which records what the node has acknowledged, is missing.
     #[error("the watermark of group {group} is missing, so its log can't be verified")]
     WatermarkMissing {
         /// The group.
         group: GroupId,
     },
-    /// Neither slot of a group's watermark verifies.
+    /// Both copies of the record in a group's watermark file are corrupt.
     #[error("the watermark of group {group} is damaged, so its log can't be verified")]
     WatermarkDamaged {
         /// The group.
         group: GroupId,
     },
-    /// An entry or record in the log isn't as it was written.
+    /// A log entry or a group's metadata record is corrupt.
     #[error("the log of group {group} is damaged at {index}: {what}")]
     Damaged {
         /// The group.
@@ -159,7 +159,7 @@ pub enum OpenError {
     ForeignDatabase {
         /// The directory.
         path: PathBuf,
-        /// A description of the contradiction.
+        /// A description of what is wrong with the database.
         what: &'static str,
     },
     /// A database operation failed, for instance because of a missing or damaged file.
@@ -221,13 +221,15 @@ pub(crate) struct OpenedLog {
     pub(crate) members: BTreeMap<GroupId, OpenGroupLog>,
 }
 
-/// Makes the directory at `path` an empty log. Durable on return; an interrupted earlier attempt is started anew.
+/// Creates an empty log in the directory at `path`. The log is durable on return. If an earlier attempt was
+/// interrupted, this starts over.
 pub(crate) fn format(path: &Path) -> Result<(), FormatError> {
     let io = |source| FormatError::Io { path: path.to_path_buf(), source };
     let database = |source: rocksdb::Error| FormatError::Database { path: path.to_path_buf(), source: source.into() };
     let formatted = FormatError::Formatted { path: path.to_path_buf() };
     fs::create_dir_all(path).map_err(io)?;
-    // Another engine's log may have lost its version record. This check precedes the lock, which creates a file.
+    // Don't format over another engine's log, which may have lost its `FORMAT` file. Check this before locking, because
+    // locking creates a file.
     if directory::has_foreign_log(path).map_err(io)? {
         return Err(formatted);
     }
@@ -235,7 +237,8 @@ pub(crate) fn format(path: &Path) -> Result<(), FormatError> {
         LockError::Held => FormatError::Locked { path: path.to_path_buf() },
         LockError::Io(source) => io(source),
     })?;
-    // A log without its version record must not be taken for an unfinished attempt.
+    // Refuse if there is a `FORMAT` file or any watermark: a log that lost its `FORMAT` file must not be mistaken for
+    // an interrupted initialization.
     if directory::read_format(path).map_err(io)? != FormatVersionRecord::Missing
         || !directory.watermarks().map_err(io)?.is_empty()
     {
@@ -251,7 +254,8 @@ pub(crate) fn format(path: &Path) -> Result<(), FormatError> {
     path.parent().map_or(Ok(()), |parent| sync_directory(named(parent))).map_err(io)
 }
 
-/// Decides whether a group may continue after losing the end of its log, and gives the reason if not.
+/// A callback that decides whether a group may continue after losing the end of its log. It returns the reason as an
+/// error if not.
 pub(crate) type LossCheck<'a> = &'a mut dyn FnMut(GroupId, &LogState) -> Result<(), Cause>;
 
 /// Opens the log at `path`: all data is read and compared with the watermarks before RocksDB may change a file.
@@ -322,7 +326,8 @@ fn watermark_contents(directory: &LockedDirectory) -> Result<BTreeMap<GroupId, W
     Ok(marks)
 }
 
-/// Compares the database with the acknowledged state, and records losses in the states of the groups.
+/// Compares each group's state in the database with the acknowledged state in its watermark, and records any lost
+/// entries in `states`.
 fn check_watermarks(
     states: &mut BTreeMap<GroupId, LogState>,
     marks: &BTreeMap<GroupId, WatermarkRecord>,
@@ -342,9 +347,12 @@ fn check_watermarks(
     Ok(())
 }
 
-/// The database is in its current or in an earlier state: replay may end early, but never skips a record. Term and vote
-/// are in the watermark before the node sends them in a response, so no acknowledged vote is lost with the end of the
-/// log.
+/// Compares one group's `state` with its watermark: restores a lost term or vote, records lost entries, and fails if
+/// the two contradict each other.
+///
+/// The database is in its current or an earlier state, because RocksDB's replay may stop early but never skips a
+/// record. The term and vote are written to the watermark before the node sends them in a response, so no acknowledged
+/// vote is lost with the end of the log.
 fn check_watermark(group: GroupId, state: &mut LogState, mark: &WatermarkRecord) -> Result<(), OpenError> {
     let acknowledged = mark.hard_state;
     let found = state.hard_state;
@@ -362,9 +370,11 @@ fn check_watermark(group: GroupId, state: &mut LogState, mark: &WatermarkRecord)
         Some(term) if acknowledged.term < term => {
             return Err(OpenError::ForeignAcknowledged { group, acknowledged });
         }
-        // The log was rolled back to its state before a truncation.
+        // The entry here is older than the acknowledged one, so the database lost a truncation and the entries written
+        // after it.
         Some(term) if term < acknowledged.term => is_cut = true,
-        // The entry was compacted, and therefore committed, unless its index is past the end of the log.
+        // The acknowledged entry is lost only if its index is past the end of the log. Otherwise it is present, or was
+        // compacted and therefore committed.
         Some(_) | None => is_cut |= state.last.position.index < acknowledged.index,
     }
     state.lost_tail = mark.lost_tail.filter(|lost| !lost.is_recovered_by(state.last.position.term));
@@ -398,7 +408,8 @@ fn newer(path: &Path, found: u32) -> OpenError {
     OpenError::Newer { path: path.to_path_buf(), found, known: directory::VERSION }
 }
 
-/// The parent of a relative path with a single component is the empty path, which can't be opened.
+/// Replaces an empty `parent` with `.`. The parent of a relative path with a single component is the empty path, which
+/// can't be opened.
 fn named(parent: &Path) -> &Path {
     if parent.as_os_str().is_empty() { Path::new(".") } else { parent }
 }

@@ -10,10 +10,10 @@ use crate::open::{FormatError, OpenError};
 use crate::store::RocksLog;
 
 impl RocksLog {
-    /// A blocking function that opens the log in a directory, after formatting the directory if it has no log.
+    /// Returns a blocking function that opens the log in a directory, after formatting the directory if it has no log.
     ///
-    /// The log opens again after a power cut or a kill, also one during the formatting. A log that is damaged, or has lost
-    /// acknowledged entries, is refused and never formatted.
+    /// The log can be reopened after a power cut or a process crash, even one during formatting. A log that is damaged,
+    /// or has lost acknowledged entries, is refused and never formatted.
     ///
     /// A wiped directory gives an empty log, with which an existing member must not vote. `RaftNode` of `blockraft-raft`
     /// refuses that; other callers have to check that the log has their group.
@@ -27,7 +27,8 @@ impl RocksLog {
 }
 
 fn open_or_format(path: &Path) -> Result<RocksLog, Cause> {
-    // Opening a log that lost its end discards the bytes after the damage, which may be the only copy.
+    // Refuse to open a log that has lost its end: opening it would discard the bytes after the damage, which may be the
+    // only copy.
     let open = || RocksLog::open_although(path, RocksLogConfig::default(), |_, _| Err(REMEDY.into()));
     match open() {
         Err(OpenError::Missing { .. }) => match RocksLog::format(path) {

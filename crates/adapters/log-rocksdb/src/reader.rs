@@ -30,7 +30,8 @@ impl SharedDatabase {
         self.poisoned.load(Ordering::Acquire)
     }
 
-    /// The entry at `index` of a group, as an anchor for the next entry.
+    /// Returns the position and chain digest of a group's entry at `index`, against which the next entry can be
+    /// verified.
     pub(crate) fn anchor_at(&self, group: GroupId, index: LogIndex) -> Result<Anchor, ReadError> {
         anchor_at(&self.db.snapshot(), group, index)
     }

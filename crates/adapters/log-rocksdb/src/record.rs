@@ -1,7 +1,8 @@
-//! The values: entries and group records, with a version and a checksum that covers the key.
+//! The encoding of the database's values: log entries and group metadata records, each with a version and a checksum
+//! that covers the key.
 //!
 //! All numbers are little-endian. The checksum is CRC32C over the key and all earlier bytes of the value, so that a
-//! value under another key is damage, not data. Decoding never panics: any bytes give a value or an error.
+//! value found under the wrong key is detected as damage. Decoding never panics: any bytes give a value or an error.
 
 use blockraft_log::Anchor;
 use blockraft_types::{
@@ -12,7 +13,8 @@ use bytes::Bytes;
 
 use crate::key;
 
-/// The data of a group besides its entries; written with every batch of the group.
+/// A group's stored metadata: its term and vote, and where its log starts and ends. Rewritten with every batch of the
+/// group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct GroupRecord {
     pub(crate) hard_state: HardState,
@@ -20,7 +22,7 @@ pub(crate) struct GroupRecord {
     pub(crate) last: Anchor,
 }
 
-/// Why bytes aren't a valid value.
+/// Why a stored value couldn't be decoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RecordDamage(pub(crate) &'static str);
 
@@ -68,7 +70,8 @@ pub(crate) fn encode_entry(group: GroupId, entry: &Entry) -> Vec<u8> {
     seal(&key::entry(group, head.position.index), value)
 }
 
-/// Decodes an entry and checks the body against the head; the caller has to check the digest chain.
+/// Decodes an entry, and verifies its body against the length and digest in its metadata. The caller must check the
+/// digest chain.
 pub(crate) fn decode_entry(group: GroupId, index: LogIndex, value: &[u8]) -> Result<Entry, RecordDamage> {
     let mut rest = unseal(&key::entry(group, index), value)?;
     let kind = take::<1>(&mut rest)?;
@@ -129,7 +132,7 @@ fn seal(key: &[u8], mut value: Vec<u8>) -> Vec<u8> {
     value
 }
 
-/// The bytes between version and checksum, once version and checksum are verified.
+/// Verifies a value's checksum and format version, and returns the bytes between the two.
 fn unseal<'a>(key: &[u8], value: &'a [u8]) -> Result<&'a [u8], RecordDamage> {
     let (sealed, checksum) = value.split_last_chunk::<4>().ok_or(RecordDamage("the value is too short"))?;
     if crc32c::crc32c_append(crc32c::crc32c(key), sealed) != u32::from_le_bytes(*checksum) {

@@ -30,7 +30,7 @@ pub enum SalvageError {
         /// The directory.
         path: PathBuf,
     },
-    /// A later version of the program wrote the log, and has to be used instead.
+    /// A later release wrote the log. Use that release to salvage it.
     #[error("the log in {path} has a format that this program doesn't know")]
     Newer {
         /// The directory.
@@ -76,8 +76,8 @@ impl RocksLog {
 
     /// As [`salvage`](Self::salvage), with the positions up to which the groups' state machines have `applied` the log.
     ///
-    /// Damage before such a position doesn't prevent the later entries from being saved. If nothing of a group can be
-    /// read, its new log is empty and begins at the position, with term and vote of the watermark.
+    /// Damage before such a position doesn't prevent the later entries from being saved. If none of a group's data can
+    /// be read, its new log is empty, begins at the applied position, and takes its term and vote from the watermark.
     ///
     /// # Errors
     ///
@@ -108,7 +108,8 @@ fn salvage(damaged: &Path, to: &Path, applied: &BTreeMap<GroupId, Anchor>) -> Re
     match db.as_ref().map(records) {
         Some(Ok(records)) => groups.extend(records.into_keys()),
         Some(Err(LogAuditError::ForeignKey)) => return Err(no_beginning("the database has an unknown key")),
-        // A scan also fails at a damaged record that was replaced long ago, so each record is looked up by itself.
+        // The scan for groups also fails on a damaged record that was overwritten long ago. Continue with the groups
+        // that are known otherwise, and look up their records one by one.
         Some(Err(LogAuditError::Damaged { .. } | LogAuditError::Failed(_))) | None => {
             if groups.is_empty() {
                 return Err(no_beginning("no group record or watermark was found"));
@@ -147,7 +148,7 @@ enum SalvageCopyFailure {
     Write(Cause),
 }
 
-/// Copies the entries of `run`, and records the loss.
+/// Copies the entries of `run` into the new `log`, and records there that the end of the old log was lost.
 fn copy(
     old: DamagedLog<'_>,
     run: IntactEntryRange,
@@ -158,7 +159,8 @@ fn copy(
 ) -> Result<(), SalvageCopyFailure> {
     let group = old.group;
     let last = run.last.position;
-    // A reset to the applied position would make the log forget a loss of an earlier term.
+    // Use at least the term of the applied entry. If the loss were recorded with an earlier term, a later reset to the
+    // applied position would clear it.
     let least = HardState { term: last.term.max(applied_term), voted_for: None };
     let recorded = newest(least, record.map(|record| record.hard_state));
     let hard_state = newest(recorded, mark.map(|mark| mark.hard_state));
@@ -175,7 +177,7 @@ fn copy(
     log.lose_tail(group, ends.fold(last.index, LogIndex::max)).map_err(SalvageCopyFailure::Write)
 }
 
-/// The next batch to write.
+/// Collects salvaged entries, and writes them to the new log in batches.
 struct SalvageBatches {
     group: GroupId,
     number: u64,

@@ -43,7 +43,7 @@ struct BackgroundFailure {
 }
 
 impl RocksLog {
-    /// Makes the directory at `path` an empty log.
+    /// Creates an empty log in the directory at `path`.
     ///
     /// Durable on return; an interrupted earlier attempt is finished.
     ///
@@ -56,8 +56,8 @@ impl RocksLog {
 
     /// Opens the log in the directory at `path`, which must have been [formatted](Self::format).
     ///
-    /// Reads and verifies the whole log before RocksDB may change a file, and compares end, term and vote with the
-    /// watermark. Takes time in proportion to the un-compacted log.
+    /// Reads and verifies the whole log before RocksDB may change a file, and compares each group's last position, term
+    /// and vote with its watermark file. Takes time in proportion to the un-compacted log.
     ///
     /// # Errors
     ///
@@ -66,9 +66,9 @@ impl RocksLog {
         Self::open_with(path, RocksLogConfig::default())
     }
 
-    /// Opens as [`open`](Self::open) does, with other sizes.
+    /// Like [`open`](Self::open), but with the given configuration.
     ///
-    /// The sizes may change from one opening to the next.
+    /// The configuration may differ each time the log is opened.
     ///
     /// # Errors
     ///
@@ -131,7 +131,8 @@ impl RocksLog {
             let ticket = PersistTicket::new(group, PersistBatchNumber(1));
             vec![LogWriteBatch { hard_state: Some(HardState { term, voted_for: None }), ..LogWriteBatch::new(ticket) }]
         };
-        // The hard state's term may lag, because a snapshot becomes durable before its term does.
+        // The stored term may be lower than the last entry's, because a snapshot becomes durable before its term does.
+        // Use the higher one.
         let term = hard_state.term.max(last.position.term);
         if hard_state.term < term {
             self.persist(entering(term))?;
@@ -141,7 +142,7 @@ impl RocksLog {
         Ok(self.reset(group, beginning)?)
     }
 
-    /// Records durably that entries up to `index`, at least, were durable and are lost.
+    /// Durably records in the watermark that the group has lost entries that were once durable, at least up to `index`.
     pub(crate) fn lose_tail(&mut self, group: GroupId, index: LogIndex) -> Result<(), Cause> {
         let member = self.members.get_mut(&group).expect("the caller created this group");
         member.state.lose_tail(index);
@@ -179,7 +180,7 @@ impl RocksLog {
         if index == state.anchor.position.index { Ok(state.anchor) } else { self.shared.anchor_at(group, index) }
     }
 
-    /// Writes the batches, and then the new state of the groups to the watermarks.
+    /// Writes `batches` to the database with one sync, and then updates the watermark of each affected group.
     fn write(
         &mut self,
         batches: Vec<LogWriteBatch>,
@@ -211,8 +212,8 @@ impl RocksLog {
         Ok(tickets)
     }
 
-    /// Lowers the watermarks before a truncation. The log must not be truncated while a watermark still covers the
-    /// dropped entries.
+    /// Before a truncation, lowers each affected group's watermark to the last entry that is kept. Otherwise, after a
+    /// crash, the truncated entries would look like lost ones.
     fn lower_marks(&mut self, admissions: &BTreeMap<GroupId, BatchValidator>) -> io::Result<()> {
         for (&group, admission) in admissions {
             let member = self.members.get_mut(&group).expect("only existing groups are admitted");
@@ -227,7 +228,7 @@ impl RocksLog {
         Ok(())
     }
 
-    /// Raises the watermark to the group's state, which is durable by now.
+    /// Updates the group's watermark to match its current state, which must already be durable.
     fn raise_mark(&mut self, group: GroupId) -> io::Result<()> {
         let member = self.members.get_mut(&group).expect("the caller wrote to this group");
         let mark = member.watermark.mark();
@@ -237,7 +238,8 @@ impl RocksLog {
         } else if seen == (WatermarkRecord { position: seen.position, ..mark }) {
             member.watermark.raise(group, seen.position)?
         } else {
-            // The term and vote never lag: they are synced before the caller gets the receipt.
+            // More than the position has changed, so sync the watermark now. The term and vote must be durable in it
+            // before the caller gets its receipt.
             member.watermark.put_synced(group, seen)?;
             WriteDurability::Synced
         };
@@ -246,7 +248,8 @@ impl RocksLog {
     }
 
     fn write_synced(&mut self, writes: WriteBatch) -> Result<(), Cause> {
-        // A flush that failed in the background is as final as a failed write: RocksDB may have resumed by itself.
+        // Treat any background error, such as a failed flush, as a failed write. The counter must be checked, because
+        // RocksDB may have resumed by itself.
         let failures = self.shared.db.property_int_value(BACKGROUND_ERRORS)?.unwrap_or(0);
         if failures > 0 {
             return Err(Box::new(BackgroundFailure { failures }));
@@ -261,7 +264,7 @@ impl RocksLog {
 
     fn count_mark(&mut self, written: WriteDurability) {
         let (syncs, marks) = match written {
-            // A synced record is also copied into the other slot.
+            // A synced update writes the record twice, once to each slot of the watermark file.
             WriteDurability::Synced => (1, 2),
             WriteDurability::Unsynced => (0, 1),
         };

@@ -11,10 +11,10 @@ use rocksdb::DB;
 /// Tracks the writes to a database, and evicts each new table file once.
 #[derive(Debug)]
 pub(crate) struct TableFileCacheEviction {
-    /// The number of bytes written between two searches for new files.
+    /// How many bytes are written to the database between two checks for new SST files.
     interval_bytes: u64,
     written_bytes: u64,
-    /// The files that the last search found.
+    /// The names of the SST files that existed at the last check.
     known: Vec<String>,
 }
 
@@ -25,12 +25,13 @@ impl TableFileCacheEviction {
         Self { interval_bytes: memtable_bytes as u64 / 2, written_bytes: 0, known: table_names(db) }
     }
 
-    /// Records a write. Errors are ignored, since eviction is only advice.
+    /// Records a write of `bytes`, and periodically evicts new SST files from the page cache. Errors are ignored, since
+    /// eviction is only a hint to the kernel.
     pub(crate) fn written(&mut self, bytes: u64, db: &DB) {
         self.new_files(bytes, db).iter().for_each(|path| evict(path));
     }
 
-    /// Counts a write, and returns the new table files if a search is due.
+    /// Records a write of `bytes`. Once per `interval_bytes`, returns the SST files created since the last check.
     fn new_files(&mut self, bytes: u64, db: &DB) -> Vec<PathBuf> {
         self.written_bytes += bytes;
         if self.written_bytes < self.interval_bytes {

@@ -26,7 +26,7 @@ use crate::record::{RecordDamage, put_hard_state, take, take_hard_state, take_u6
 pub(crate) struct WatermarkRecord {
     pub(crate) stage: GroupCreationStage,
     pub(crate) hard_state: HardState,
-    /// All entries up to here were durable. The position may lag.
+    /// All entries up to this position were durable. It may lag behind the real end of the log.
     pub(crate) position: Position,
     /// The lost end of the log, if any.
     pub(crate) lost_tail: Option<LostLogTail>,
@@ -35,7 +35,8 @@ pub(crate) struct WatermarkRecord {
 /// How far the creation of a group has progressed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum GroupCreationStage {
-    /// The group may or may not be in the database, and no entry or vote was acknowledged.
+    /// The group is being created: it may or may not be in the database yet, and no entry or vote has been
+    /// acknowledged.
     Creating,
     /// The group is in the database.
     Live,
@@ -47,7 +48,7 @@ pub(crate) struct Watermark {
     file: File,
     mark: WatermarkRecord,
     sequence: u64,
-    /// The slot that may be overwritten; the other slot is synced.
+    /// Which of the file's two record slots the next write may overwrite. The other slot holds the last synced record.
     spare: WatermarkSlot,
     unsynced_raises: u32,
 }
@@ -59,7 +60,7 @@ pub(crate) enum WatermarkContents {
     Mark(WatermarkRecord),
     /// Written by a later version of the program.
     Newer(u32),
-    /// No slot verifies.
+    /// Neither of the file's two slots holds a valid record.
     Damaged,
 }
 
@@ -101,7 +102,8 @@ pub(crate) fn read(directory: &Path, group: GroupId) -> io::Result<WatermarkCont
 }
 
 impl Watermark {
-    /// Creates the watermark of a group, before the group itself. The file is synced, but not its directory.
+    /// Creates a group's watermark file, which must happen before the group is added to the database. Syncs the file,
+    /// but not its directory.
     pub(crate) fn create(directory: &Path, group: GroupId) -> io::Result<Self> {
         let options = OpenOptions::new().read(true).write(true).create(true).truncate(true).clone();
         // The file is written under a temporary name: under its final name, a file that a crash left without a record
@@ -124,7 +126,8 @@ impl Watermark {
     /// Opens an existing watermark, and leaves `mark` in both slots, synced.
     pub(crate) fn open(directory: &Path, group: GroupId, mark: WatermarkRecord) -> io::Result<Self> {
         let file = OpenOptions::new().read(true).write(true).open(path(directory, group))?;
-        // A slot may be in the page cache only, because it is unsynced or its write failed.
+        // Make the disk match the page cache first: a slot may exist only in the cache, because it was never synced or
+        // its write failed.
         reconcile(&file, ..)?;
         let slots = read_slots(&file, group)?;
         let [first, second] = slots.map(|content| match content {
@@ -135,8 +138,8 @@ impl Watermark {
         let mut watermark = Self { file, mark, sequence: first.max(second), spare, unsynced_raises: 0 };
         let is_level = matches!(slots, [WatermarkSlotContent::Mark(_, one), WatermarkSlotContent::Mark(_, other)] if one == mark && other == mark);
         if !is_level {
-            // Written twice: the first write syncs the spare slot, and the second replaces the slot that was current
-            // until now.
+            // Write the record twice, so that both slots are synced: first the spare slot, then the slot that was
+            // current until now.
             watermark.put_synced(group, mark)?;
             watermark.put_synced(group, mark)?;
         }
@@ -156,11 +159,12 @@ impl Watermark {
             WatermarkSlot::Second => WatermarkSlot::First,
         };
         self.unsynced_raises = 0;
-        // The copy needs no sync: until it is on disk, the other slot is used.
+        // Copy the record into the second slot too. The copy needs no sync, since the slot just synced is used until
+        // the copy reaches the disk.
         self.put(group, mark)
     }
 
-    /// Raises the position. Only one in [`RAISES_PER_SYNC`] calls syncs the file.
+    /// Advances the acknowledged log position in the watermark. Only one in [`RAISES_PER_SYNC`] calls syncs the file.
     pub(crate) fn raise(&mut self, group: GroupId, position: Position) -> io::Result<WriteDurability> {
         let mark = WatermarkRecord { position, ..self.mark };
         self.unsynced_raises += 1;
@@ -240,7 +244,7 @@ fn encode(group: GroupId, sequence: u64, mark: WatermarkRecord) -> Vec<u8> {
     bytes
 }
 
-/// The bytes before a valid checksum.
+/// Verifies the CRC32C at the end of `bytes`, and returns the bytes before it.
 fn checked(bytes: &[u8]) -> Result<&[u8], RecordDamage> {
     let (marked, checksum) = bytes.split_last_chunk::<4>().ok_or(WRONG)?;
     if crc32c::crc32c(marked) == u32::from_le_bytes(*checksum) { Ok(marked) } else { Err(WRONG) }
@@ -282,12 +286,12 @@ const MAGIC: &[u8; 8] = b"brlogmrk";
 const VERSION: u32 = 2;
 const VERSION_WITHOUT_LOSS: u32 = 1;
 const WRONG: RecordDamage = RecordDamage("not a watermark of this group");
-/// The length of a record without a loss.
+/// The size in bytes of a watermark record without a `lost_tail`.
 pub(crate) const MARK_BYTES: usize = 62;
-/// Additional length of a loss: term, index, checksum.
+/// The extra bytes in a watermark record with a `lost_tail`: its term and index, and a second checksum.
 const LOSS_BYTES: usize = 20;
-/// Far enough apart that a torn page never damages both slots.
+/// The size of each of the watermark file's two slots: a whole page, so that a torn page never damages both.
 const SLOT_BYTES: u64 = 4_096;
-/// A sync at every raise would double the syncs per batch. After a power cut, the position may therefore lag by this
-/// number of batches. After a process crash it never lags.
+/// The number of position updates per sync of the watermark file. Syncing every update would double the syncs per
+/// batch. After a power cut, the position may therefore lag by this many batches; after a process crash it never lags.
 const RAISES_PER_SYNC: u32 = 32;

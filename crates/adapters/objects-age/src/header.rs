@@ -11,10 +11,10 @@ use bytes::Bytes;
 
 use crate::key::EncryptionKey;
 
-/// An authentic header.
+/// The age header of a stored object, after its MAC has been verified.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct AgeHeader {
-    /// All bytes before the first chunk, including the nonce.
+    /// The raw header: all bytes before the first encrypted chunk, including the nonce.
     pub(crate) bytes: Bytes,
     /// The length of the plaintext.
     pub(crate) length: u64,
@@ -32,7 +32,7 @@ pub(crate) enum HeaderError {
 }
 
 impl AgeHeader {
-    /// Checks the header at the start of the object `name`.
+    /// Parses and authenticates the header in `start`, the first bytes of the object `name`.
     pub(crate) fn parse(key: &EncryptionKey, name: &str, start: &[u8]) -> Result<Self, HeaderError> {
         let bytes = start.get(..length_needed(start)).ok_or(HeaderError::Invalid)?;
         let reader = HeaderLabelReader { identity: key.identity(), label: RefCell::default() };
@@ -60,7 +60,7 @@ pub(crate) fn length_needed(start: &[u8]) -> usize {
     }
 }
 
-/// An encryptor for the object `name` with `length` bytes.
+/// Creates an encryptor whose header records the object's `name` and plaintext `length`.
 pub(crate) fn encryptor(key: &EncryptionKey, name: &str, length: u32) -> Result<Encryptor, EncryptError> {
     let label = HeaderLabel([length.to_be_bytes().as_slice(), name.as_bytes()].concat());
     Encryptor::with_recipients([key.recipient(), &label as &dyn Recipient].into_iter())
@@ -74,7 +74,8 @@ impl Recipient for HeaderLabel {
     }
 }
 
-/// Copies the label, because a decryptor shows stanzas only to identities.
+/// Wraps an age identity to capture our label stanza (the object's length and name) during decryption. The `age` crate
+/// exposes a header's stanzas only to identities.
 struct HeaderLabelReader<'a> {
     identity: &'a dyn Identity,
     label: RefCell<Vec<u8>>,
@@ -93,7 +94,7 @@ impl Identity for HeaderLabelReader<'_> {
     }
 }
 
-/// The longest name of an object. Its header then has at most 800 bytes.
+/// The maximum length of an object's name, which keeps its header within 800 bytes.
 pub(crate) const NAME_BYTES_MAX: usize = 256;
 
 pub(crate) const HEADER_BYTES_MAX: usize = 1_024;
@@ -105,5 +106,5 @@ const LABEL_TAG: &str = "blockraft-object";
 
 const MAC_PREFIX: &[u8] = b"\n--- ";
 
-/// The MAC in Base64, a newline, and the nonce.
+/// The length of the end of a header: the MAC in Base64, a newline, and the nonce.
 const MAC_AND_NONCE_BYTES: usize = 43 + 1 + 16;

@@ -1,8 +1,9 @@
 //! The secret key, and the text of its file.
 //!
-//! The key type is X25519, although the `age` crate recommends its post-quantum type for new keys. The `age` command, with
-//! which the manual decrypts backups, reads that type only from version 1.3, and Debian 12 has 1.1. Release 0.7.0 couldn't
-//! read its longer headers either: it would take them for damage, and add backups under any other key.
+//! The key type is X25519, although the `age` crate recommends its post-quantum type for new keys. The `age` command,
+//! which the manual uses to decrypt backups, reads post-quantum keys only from version 1.3, and Debian 12 has 1.1.
+//! Release 0.7.0 couldn't read their longer headers either: it would take them for damage, and add backups under any
+//! other key.
 
 #![allow(deprecated, reason = "the `age` command reads post-quantum keys only from version 1.3")]
 

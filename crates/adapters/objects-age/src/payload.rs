@@ -11,7 +11,7 @@ use crate::key::EncryptionKey;
 
 /// Overwrites the plaintext with the ciphertext, so that a large object isn't in memory twice.
 pub(crate) fn encrypt(encryptor: Encryptor, mut object: Vec<u8>) -> io::Result<Vec<u8>> {
-    // Ciphertext waits here until the plaintext in its place has been read.
+    // Buffers ciphertext until the plaintext that it will overwrite has been read.
     let pending = RefCell::new(Vec::new());
     let mut writer = encryptor.wrap_output(PendingBytes(&pending))?;
     let mut read = 0;
@@ -34,7 +34,8 @@ pub(crate) fn encrypt(encryptor: Encryptor, mut object: Vec<u8>) -> io::Result<V
     Ok(object)
 }
 
-/// The stored bytes of the chunks that hold `range`, which must be within the plaintext.
+/// Returns the byte range of the stored object that holds the encrypted chunks for the plaintext `range`. `range` must
+/// be within the plaintext.
 pub(crate) fn stored_range(header: &AgeHeader, range: &Range<u64>) -> Range<u64> {
     let start_of = |chunk: u64| header.bytes.len() as u64 + chunk * (CHUNK_BYTES + TAG_BYTES);
     start_of(range.start / CHUNK_BYTES)..start_of(range.end.div_ceil(CHUNK_BYTES)).min(stored_length(header))
@@ -54,7 +55,8 @@ fn stored_length(header: &AgeHeader) -> u64 {
     header.bytes.len() as u64 + header.length + header.length.div_ceil(CHUNK_BYTES).max(1) * TAG_BYTES
 }
 
-/// Overwrites the `chunks` in the [`stored_range`] of `range` with its plaintext. `None` if a chunk isn't authentic.
+/// Decrypts `chunks`, the bytes in the [`stored_range`] of `range`, in place, and returns the plaintext of `range`.
+/// Returns `None` if a chunk fails authentication.
 pub(crate) fn decrypt(key: &EncryptionKey, header: &AgeHeader, chunks: Vec<u8>, range: &Range<u64>) -> Option<Vec<u8>> {
     let object = RefCell::new(chunks);
     let offset = stored_range(header, range).start;
@@ -63,12 +65,14 @@ pub(crate) fn decrypt(key: &EncryptionKey, header: &AgeHeader, chunks: Vec<u8>, 
         .ok()?
         .decrypt([key.identity()].into_iter())
         .ok()?;
-    // A seek to the start of a chunk reads the end of the file, unless that chunk is already loaded.
+    // Seek to an odd offset first, to load the chunk. If a seek targets the start of a chunk that isn't loaded, the
+    // `age` reader reads the end of the file, which we may not have fetched.
     reader.seek(SeekFrom::Start(range.start | 1)).ok()?;
     reader.seek(SeekFrom::Start(range.start)).ok()?;
     let length = (range.end - range.start) as usize;
     let mut piece = vec![0; length.min(CHUNK_BYTES as usize)];
-    // The reader has taken a whole chunk before it returns any of it, so no unread ciphertext is overwritten.
+    // Decrypting in place is safe: the reader consumes a whole chunk before it returns any of its plaintext, so no
+    // unread ciphertext is overwritten.
     for start in (0..length).step_by(CHUNK_BYTES as usize) {
         piece.truncate(length - start);
         reader.read_exact(&mut piece).ok()?;

@@ -1,4 +1,4 @@
-//! The object store that encrypts.
+//! `EncryptedObjects`, which wraps another object store and encrypts its objects.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -35,7 +35,7 @@ pub struct EncryptedObjects {
 }
 
 impl EncryptedObjects {
-    /// Wraps `inner`, without a request.
+    /// Wraps `inner`, so that its objects are encrypted with `key`. Sends no request to the store.
     #[must_use]
     pub fn new(inner: Arc<dyn ObjectStore>, key: EncryptionKey) -> Self {
         Self { inner, key, headers: Arc::default() }
@@ -57,7 +57,8 @@ impl EncryptedObjects {
         }
     }
 
-    /// `stored` is the object's length in a listing, if there was one.
+    /// Fetches and verifies the header of the object `name`, and caches it. `stored` is the object's encrypted length,
+    /// if a listing has reported it.
     async fn read_header(
         &self,
         name: &str,
@@ -65,7 +66,8 @@ impl EncryptedObjects {
     ) -> Result<Result<AgeHeader, HeaderError>, ObjectError> {
         let guess = stored.unwrap_or(u64::MAX).clamp(1, HEADER_BYTES_MAX as u64);
         let mut start = self.read_stored(name, 0..guess, &|_| ()).await?.unwrap_or_default();
-        // A get fails beyond the end of an object, so a short one of unknown length is read in steps.
+        // A read past the end of an object fails, so the first read may have returned nothing for a short object of
+        // unknown length. Read its header in growing steps.
         while start.len() < length_needed(&start) && length_needed(&start) <= HEADER_BYTES_MAX {
             let range = 0..length_needed(&start) as u64;
             match self.read_stored(name, range, &|_| ()).await? {
@@ -88,7 +90,7 @@ impl EncryptedObjects {
         headers.insert(name.to_owned(), header);
     }
 
-    /// `None` if the object ends too early.
+    /// Reads a byte range of the encrypted object. Returns `None` if the range extends past the object's end.
     async fn read_stored(
         &self,
         name: &str,
@@ -122,7 +124,8 @@ impl EncryptedObjects {
         let length = match self.read_header(&name, Some(stored)).await {
             Ok(Ok(header)) => plain_length(&header, stored).max(header.length.min(1)),
             Ok(Err(_)) => 1,
-            // The object existed during the listing, so it is still listed. That matters for lock objects.
+            // The object was deleted after the inner store listed it. List it anyway, since it did exist during the
+            // listing, which matters for lock objects.
             Err(error) if error.kind() == ErrorKind::NotFound => 1,
             Err(error) => return Err(error),
         };
@@ -173,7 +176,8 @@ impl ObjectStore for EncryptedObjects {
                 Err(error) if matches!(error.kind(), ErrorKind::Damaged | ErrorKind::OutOfRange) => error,
                 read => return read,
             };
-            // The object may have been replaced since its header was read.
+            // The object may have been replaced since its header was read. Fetch the header again, and retry if it has
+            // changed.
             let current = self.read_header(name, None).await?.map_err(|_| damaged(name))?;
             if current == header {
                 return Err(error);
@@ -225,13 +229,14 @@ fn failed(verb: &str, name: &str, error: &dyn fmt::Display) -> ObjectError {
     ObjectError::new(ErrorKind::Unavailable, format!("can't {verb} {name}: {error}"))
 }
 
-/// The end of the name of every stored object.
+/// The suffix added to the name of every stored object.
 pub const SUFFIX: &str = ".age";
 
-/// The most cached headers. They take about 10 MiB, and are enough for the packs and indexes of 256 GiB.
+/// The maximum number of cached headers. That many take about 10 MiB, and cover the packs and indexes for 256 GiB of
+/// data.
 const HEADERS_MAX: usize = 16_384;
 
-/// Headers that a listing reads at a time.
+/// The maximum number of object headers that a listing fetches concurrently.
 const READS_MAX: usize = 32;
 
 const ATTEMPTS_MAX: usize = 4;

@@ -36,7 +36,7 @@ pub(crate) fn open(name: &str, prefix: &Path, settings: &S3Settings) -> Result<O
         .with_region(region)
         .with_bucket_name(name)
         .with_retry(RETRY)
-        // Not every server has bulk deletes.
+        // Delete objects one by one, because some S3 servers don't support bulk deletes.
         .with_disable_bulk_delete(true);
     let bucket = options.apply(builder).and_then(AmazonS3Builder::build);
     let bucket = bucket.map_err(|error| refused(format!("can't open {url}: {error}")))?;
@@ -49,7 +49,8 @@ pub(crate) fn url(name: &str, prefix: &Path) -> String {
     format!("s3://{name}/{prefix}").trim_end_matches('/').to_owned()
 }
 
-/// If the server is down, `max_retries` ends the attempts long before `retry_timeout` would.
+/// The retry policy for S3 requests. If the server is down, `max_retries` ends the attempts long before `retry_timeout`
+/// would.
 const RETRY: RetryConfig = RetryConfig {
     backoff: BackoffConfig { init_backoff: Duration::from_millis(500), max_backoff: Duration::from_secs(2), base: 3.0 },
     max_retries: 4,

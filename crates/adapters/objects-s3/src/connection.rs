@@ -29,17 +29,18 @@ use tokio::time::{Instant, timeout};
 use crate::failure::{ServerInfo, element, refused, root_cause};
 use crate::{listing, short_body, upload};
 
-/// Has two HTTP clients, because reqwest's read timeout, meant for pauses in a response, also runs during an upload.
+/// The HTTP clients for one S3 endpoint. Uploads get their own client without a read timeout, because reqwest's read
+/// timeout, meant for pauses in a response, also runs during an upload.
 #[derive(Clone, Debug)]
 pub(crate) struct S3HttpClients {
     downloads: Client,
     uploads: Client,
-    /// Requests to any other origin are refused.
+    /// The configured endpoint. Requests to any other origin are refused.
     endpoint: Url,
     server: ServerInfo,
 }
 
-/// Whether the environment's proxy applies. It never does on loopback.
+/// Whether requests use the proxy configured in the environment. Requests to loopback addresses never do.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ProxyMode {
     Proxied,
@@ -53,10 +54,10 @@ impl S3HttpClients {
         ca_bundle: Option<&Path>,
         server: ServerInfo,
     ) -> Result<Self, ObjectError> {
-        // An error means that the process has a provider already.
+        // Install ring as the default TLS crypto provider. An error only means that the process already has one.
         #[expect(deprecated, reason = "the IPFS node uses ring, although it has no post-quantum key exchange")]
         let _ = rustls::crypto::ring::default_provider().install_default();
-        // Plain HTTP must not depend on the system's certificates.
+        // For plain HTTP, use an empty set of root certificates, so that the client also works on a system without any.
         let roots = match endpoint.scheme() {
             "http" => Some(Vec::new()),
             _ => ca_bundle.map(certificates).transpose()?,
@@ -69,7 +70,8 @@ impl S3HttpClients {
                 builder = builder.tls_certs_only(roots.clone());
             }
             if host.ends_with(".localhost") {
-                // RFC 6761 reserves these names for loopback, which not every resolver knows.
+                // Resolve `*.localhost` to the loopback address here. RFC 6761 reserves these names for loopback, but
+                // not every resolver implements that.
                 builder = builder.resolve(host, (Ipv4Addr::LOCALHOST, 0).into()).no_proxy();
             } else if loopback || route == ProxyMode::Direct {
                 builder = builder.no_proxy();
@@ -108,15 +110,17 @@ impl HttpService for S3HttpClients {
                 refused("the request URL is not at the configured endpoint"),
             ));
         }
-        // A container role without a token produces an empty header.
+        // Remove an empty `Authorization` header, which is produced when a container role is configured without a
+        // token.
         if request.headers().get(AUTHORIZATION).is_some_and(|value| value.is_empty()) {
             request.headers_mut().remove(AUTHORIZATION);
         }
         let start = Instant::now();
         let length = request.body().content_length() as u64;
         let mut seconds = 0;
-        // The second attempt allows for a proxy that takes the whole upload at once, and passes it on slowly.
-        // TCP's keep-alive and user timeout, which reqwest sets, notice a dead server sooner.
+        // Try twice. For a large upload, the second attempt has a longer timeout, to allow for a proxy that buffers the
+        // whole upload and forwards it slowly. A dead server is still detected sooner, by the TCP keep-alive and user
+        // timeout that reqwest sets.
         for buffered in [length.min(BUFFERED_BYTES), length] {
             seconds = RESPONSE_SECONDS_MAX + buffered / DRAIN_RATE_MIN;
             if let Some(http_response) = self.send(request.clone(), Duration::from_secs(seconds)).await {
@@ -128,17 +132,19 @@ impl HttpService for S3HttpClients {
                 break;
             }
         }
-        // `object_store` would retry an error of kind `Timeout`, and multiply the wait.
+        // Report the timeout as `Unknown`: `object_store` would retry an error of kind `Timeout`, which would multiply
+        // the wait.
         Err(HttpError::new(HttpErrorKind::Unknown, io::Error::other(format!("the server was silent for {seconds} s"))))
     }
 }
 
-/// Normalizes a response for `object_store`, which looks only at the status, and would read the body of an error to its
-/// end.
+/// Normalizes a response for `object_store`, which decides by the status code alone and would read an error's body
+/// without limit. Corrects misleading status codes, and limits the body of an error response.
 async fn with_usual_status(response: HttpResponse) -> Result<HttpResponse, HttpError> {
     let (mut head, mut body) = response.into_parts();
     if head.status == StatusCode::OK && head.headers.contains_key(CONTENT_RANGE) {
-        // `rclone serve s3` responds like this. The range and length are still checked.
+        // `rclone serve s3` responds to a range request with 200 instead of 206. Accept that; the range and length are
+        // still checked.
         head.status = StatusCode::PARTIAL_CONTENT;
     } else if !head.status.is_success() {
         let text = short_body::read(body.bytes_stream()).await?;
@@ -163,7 +169,8 @@ fn certificates(file: &Path) -> Result<Vec<Certificate>, ObjectError> {
         .ok_or_else(|| refused(format!("{name} holds no certificates: set AWS_CA_BUNDLE to a PEM file")))
 }
 
-/// The HTTP client counts the name lookup as part of connecting.
+/// Returns the connect timeout for `host`. A host name gets extra time, because the HTTP client's connect timeout
+/// includes the DNS lookup.
 fn connect_time_max(host: &str) -> Duration {
     if host.parse::<IpAddr>().is_ok() { CONNECT_TIME_MAX } else { CONNECT_TIME_MAX + LOOKUP_TIME_MAX }
 }
@@ -174,7 +181,7 @@ const TRANSIENT_CODES: [&str; 5] =
 
 const AGENT: &str = concat!("blockraft/", env!("CARGO_PKG_VERSION"));
 const CONNECT_TIME_MAX: Duration = Duration::from_secs(5);
-/// A lookup takes five seconds for each name server that is down.
+/// The extra connect time allowed for a DNS lookup, which takes five seconds for each name server that is down.
 const LOOKUP_TIME_MAX: Duration = Duration::from_secs(10);
 const RESPONSE_SECONDS_MAX: u64 = 30;
 
@@ -188,7 +195,8 @@ const BUFFERED_BYTES: u64 = 1 << 20;
 /// The rate at which the network buffers are assumed to drain, in bytes per second.
 const DRAIN_RATE_MIN: u64 = 16 * 1024;
 
-/// Long, so that a slow transfer is retried too, and below the 15 minutes for which a signature is valid.
+/// The time after a request's start at which retries stop. It is long, so that a slow transfer is retried too, but
+/// below the 15 minutes for which a signature is valid.
 pub(crate) const RETRY_TIME_MAX: Duration = Duration::from_secs(10 * 60);
 
 #[cfg(test)]

@@ -17,8 +17,9 @@ use crate::failure::{StoreLocation, refused};
 use crate::objects::{ObjectStoreAdapter, prefix_path};
 use crate::walk::{DirectoryWalk, staged_name};
 
-/// The local store of `object_store`, plus private subdirectories, synced deletes and the removal of staging files. If
-/// the root directory disappears, that is an error: it is neither treated as empty nor created again.
+/// An object store in a local directory. Wraps `object_store`'s `LocalFileSystem`, and adds owner-only subdirectories,
+/// synced deletes and the removal of staging files. If the root directory disappears, that is an error: it is neither
+/// treated as empty nor created again.
 #[derive(Debug)]
 pub(crate) struct DirectoryStore {
     root: PathBuf,
@@ -90,7 +91,8 @@ impl ObjectStore for DirectoryStore {
 
     async fn delete(&self, key: &str) -> Result<(), ObjectError> {
         self.objects.delete(key).await?;
-        // Otherwise a power cut could bring back a manifest whose packs were deleted later.
+        // Sync the deletion. Otherwise a power cut could restore a deleted backup manifest whose packs were deleted
+        // afterwards.
         self.on_disk("delete", key, |root, key| unless_missing(sync_parent(&root.join(key)))).await
     }
 
@@ -118,7 +120,8 @@ fn create_parents(root: &Path, key: &str) -> io::Result<()> {
 fn create_private(dir: &Path) -> io::Result<()> {
     match DirBuilder::new().mode(0o700).create(dir) {
         Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(error),
-        // The process that created an existing directory may not have synced it yet.
+        // Sync the parent even if the directory already existed: the process that created it may not have synced it
+        // yet.
         _ => sync_parent(dir),
     }
 }

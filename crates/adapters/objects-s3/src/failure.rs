@@ -1,4 +1,4 @@
-//! Failures of servers and disks as short messages that say what to do.
+//! Converts S3 server and disk errors into short messages that tell the user what to do.
 
 use std::error::Error;
 use std::path::{Path, PathBuf};
@@ -12,7 +12,7 @@ use object_store::RetryError;
 use object_store::client::{HttpError, HttpErrorKind};
 use object_store::path::Error as PathError;
 
-/// Where a store is, for messages.
+/// The directory or bucket of an object store, for use in error messages.
 #[derive(Clone, Debug)]
 pub(crate) enum StoreLocation {
     Directory(PathBuf),
@@ -54,7 +54,7 @@ impl StoreLocation {
     }
 }
 
-/// The server of a bucket or of a role.
+/// Information about an S3 endpoint or a credentials endpoint, used to classify and describe its errors.
 #[derive(Clone, Debug)]
 pub(crate) struct ServerInfo {
     endpoint: String,
@@ -95,14 +95,15 @@ impl ServerInfo {
         if is_busy || self.is_out(error) { ObjectError::outage(say(&why)) } else { refused(say(&why)) }
     }
 
-    /// `object_store` retries with the credentials of its first attempt, but a new request gets fresh ones.
+    /// Whether the request failed because the role's temporary credentials had expired. That is transient:
+    /// `object_store` reuses the first attempt's credentials for its retries, but a new request gets fresh ones.
     fn has_expired_role(&self, error: &(dyn Error + 'static)) -> bool {
         let code = cause::<RetryError>(error).and_then(|response| element(response.body()?, "Code"));
         self.uses_role && code == Some("ExpiredToken")
     }
 
-    /// Whether an error indicates a temporary outage. If the server has never responded, its address is more likely
-    /// mistyped.
+    /// Whether an error indicates a temporary outage. A connection error counts only if the server has responded
+    /// before; otherwise its address is more likely mistyped.
     fn is_out(&self, error: &(dyn Error + 'static)) -> bool {
         match cause::<RetryError>(error).and_then(RetryError::status) {
             Some(status) => matches!(status.as_u16(), 408 | 409 | 429 | 500 | 502..=504 | 520..),
@@ -141,8 +142,8 @@ fn of_disk(root: &Path, error: &(dyn Error + 'static)) -> (ErrorKind, String) {
 }
 
 fn of_server(endpoint: &str, verb: &str, error: &(dyn Error + 'static)) -> (ErrorKind, String) {
-    // `object_store` drops a whole page of a listing that has such a key. This must not be reported as a refusal, which
-    // callers may skip, or they would miss the other keys.
+    // `object_store` drops a whole page of a listing if it contains an invalid key. Report that as `Unavailable`:
+    // callers may skip a `Refused` error, and would then miss the page's other keys.
     if let Some(PathError::EmptySegment { path } | PathError::BadSegment { path, .. }) = cause(error) {
         let advice = "rename or delete that object with another S3 client, or use a prefix without it";
         return (Unavailable, format!("the key {path:?} has `//`, `.`, `..` or a control character; {advice}"));
@@ -150,7 +151,7 @@ fn of_server(endpoint: &str, verb: &str, error: &(dyn Error + 'static)) -> (Erro
     if let Some(error_response) = cause::<RetryError>(error)
         && cause::<HttpError>(error).is_none()
     {
-        // `object_store` drops the status of a redirect without a location.
+        // If the error has no status, assume 301: `object_store` drops the status of a redirect that has no location.
         return of_response(
             verb,
             error_response.status().map_or(301, |status| status.as_u16()),
@@ -175,10 +176,12 @@ fn of_server(endpoint: &str, verb: &str, error: &(dyn Error + 'static)) -> (Erro
     }
 }
 
-/// Quotes only the error code and the region: the rest of a response may repeat keys and tokens.
+/// Maps an S3 error response to an error kind and a message. The message quotes only the error code and the region,
+/// because the rest of a response may repeat keys and tokens.
 pub(crate) fn of_response(verb: &str, status: u16, body: &str) -> (ErrorKind, String) {
     let code = element(body, "Code").unwrap_or_default();
-    // Garage tells these causes apart only in the message.
+    // Some servers, such as Garage, use one error code for several causes and distinguish them only in the message. Map
+    // those to specific codes.
     let meant = match code {
         "AccessDenied" if body.contains("No such key") => "InvalidAccessKeyId",
         "AccessDenied" if body.contains("Invalid signature") => "SignatureDoesNotMatch",
@@ -232,7 +235,7 @@ pub(crate) fn of_response(verb: &str, status: u16, body: &str) -> (ErrorKind, St
     (kind, if code.is_empty() { format!("{text} (HTTP {status})") } else { format!("{text} ({code})") })
 }
 
-/// The content of an XML element, if that is one short word.
+/// Returns the text of the first XML element `name`, if it is a single word of at most 64 characters.
 pub(crate) fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
     let (word, _) = xml.split_once(&format!("<{name}>"))?.1.split_once('<')?;
     ((1..=64).contains(&word.len()) && word.chars().all(|c| c.is_ascii_alphanumeric() || "-.:".contains(c)))

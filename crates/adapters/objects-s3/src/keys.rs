@@ -1,7 +1,7 @@
-//! Access keys that are read again while a store is open.
+//! S3 access keys that are reloaded while a store is open, so that they can be rotated.
 //!
-//! They are reread before a request, at most once a second. The previous keys stay in use while the source is missing,
-//! is incomplete or has a different endpoint.
+//! They are reloaded before a request, at most once a second. The previous keys stay in use while their source is
+//! missing, is incomplete or specifies a different endpoint.
 
 use std::fmt;
 use std::sync::Arc;

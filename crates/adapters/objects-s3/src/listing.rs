@@ -14,9 +14,10 @@ pub(crate) fn is_requested(request: &HttpRequest) -> bool {
     request.uri().query().is_some_and(|query| query.split('&').any(|pair| pair == "list-type=2"))
 }
 
-/// Lets a successful response pass only if it is the last page or leads to the next one.
+/// Validates a successful listing response. It must be a complete XML listing, and either the last page or one with a
+/// continuation token.
 pub(crate) async fn checked(response: HttpResponse) -> Result<HttpResponse, HttpError> {
-    // Not reported as a refusal, because callers may skip those.
+    // Report these failures as `Unavailable`, because callers may skip `Refused` errors.
     let fail = |text: &str| Err(HttpError::new(HttpErrorKind::Unknown, ObjectError::new(ErrorKind::Unavailable, text)));
     let (mut head, body) = response.into_parts();
     let body = short_body::read_up_to(body.bytes_stream(), PAGE_BYTES_MAX).await?;
@@ -26,7 +27,8 @@ pub(crate) async fn checked(response: HttpResponse) -> Result<HttpResponse, Http
         if element(&xml, "Code").is_none() {
             return fail("the endpoint doesn't respond like an S3 server; check the endpoint and its port");
         }
-        // The server failed after it had sent the status.
+        // The body is an S3 error, so the server failed after it had sent a success status. Treat it as a 500, which is
+        // retried.
         head.status = StatusCode::INTERNAL_SERVER_ERROR;
     } else if content("<IsTruncated>").eq_ignore_ascii_case("true") && content("<NextContinuationToken>").is_empty() {
         return fail(
@@ -37,5 +39,5 @@ pub(crate) async fn checked(response: HttpResponse) -> Result<HttpResponse, Http
     Ok(HttpResponse::from_parts(head, body.into()))
 }
 
-/// Several times the size of a page with 1,000 keys of 1,024 escaped bytes.
+/// The maximum size of a listing response: several times that of a page with 1,000 keys of 1,024 escaped bytes each.
 const PAGE_BYTES_MAX: usize = 32 << 20;

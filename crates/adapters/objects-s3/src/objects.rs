@@ -30,14 +30,14 @@ impl ObjectStoreAdapter {
         Self { storage_class, ..self }
     }
 
-    /// `None` if the object ends too early.
+    /// Reads `range` of an object. Returns `None` if the range is empty or extends past the end of the object.
     async fn read(
         &self,
         path: &Path,
         range: Range<u64>,
         progress: &(dyn Fn(usize) + Send + Sync),
     ) -> object_store::Result<Option<Bytes>> {
-        // Servers read offsets as signed numbers.
+        // Don't request an empty range, or an offset that overflows the signed integers that servers parse it into.
         if range.is_empty() || i64::try_from(range.end).is_err() {
             return Ok(None);
         }
@@ -53,7 +53,8 @@ impl ObjectStoreAdapter {
         let too_short = match cause::<RetryError>(&error) {
             Some(response) => response.status() == Some(reqwest::StatusCode::RANGE_NOT_SATISFIABLE),
             None if cause::<HttpError>(&error).is_some() || cause::<ObjectError>(&error).is_some() => false,
-            // The error of `object_store` for an invalid range has no public type.
+            // `object_store` has no public error type for an invalid range, so compare the range with the object's
+            // size.
             None => self.inner.head(path).await.is_ok_and(|object| object.size < range.end),
         };
         if too_short { Ok(None) } else { Err(error) }
@@ -102,7 +103,7 @@ impl ObjectStore for ObjectStoreAdapter {
         let prefix = prefix.to_owned();
         self.inner
             .list(Some(&path))
-            // Web consoles mark a prefix as a directory with an empty object of the same name.
+            // Skip the empty object, named like the prefix, that web consoles create to mark a directory.
             .try_filter(move |object| future::ready(object.location != path))
             .map_ok(|object| ObjectInfo::new(object.location, object.size))
             .map_err(move |error| site.explain("list", &prefix, &error))
@@ -117,7 +118,8 @@ impl ObjectStore for ObjectStoreAdapter {
     }
 }
 
-/// Stops at the first piece beyond the range.
+/// Collects the response body, reporting each chunk to `progress`. Stops early if the server sends more than the
+/// requested range.
 async fn body(found: GetResult, progress: &(dyn Fn(usize) + Send + Sync)) -> object_store::Result<Bytes> {
     let GetResultPayload::Stream(mut pieces) = found.payload else { return found.bytes().await };
     let length = (found.range.end - found.range.start) as usize;
@@ -143,6 +145,6 @@ fn key_path(key: &str) -> Result<Path, ObjectError> {
     )
 }
 
-/// Smaller objects don't use the configured storage class. Cheap classes bill for a minimum size and duration, which
-/// suits neither locks nor manifests.
+/// Minimum size of an object that uses the configured storage class. Cheap classes bill for a minimum size and
+/// duration, which suits neither locks nor manifests.
 const CLASS_BYTES_MIN: usize = 128 << 10;

@@ -37,7 +37,8 @@ impl<'a> RequestOptions<'a> {
     pub(crate) fn endpoint(&self, mut server: Url, bucket: &str) -> Result<Url, ObjectError> {
         if self.is_virtual {
             let host = server.domain().map(|domain| format!("{bucket}.{domain}"));
-            // Host names are converted to lower case, so a bucket name with capitals would then name another bucket.
+            // Refuse a bucket name that the URL parser changes: it converts host names to lower case, so a name with
+            // capitals would address a different bucket.
             if !host.is_some_and(|host| server.set_host(Some(&host)).is_ok() && server.domain() == Some(&host)) {
                 return Err(refused(format!(
                     "{STYLE}=virtual needs a host name in AWS_ENDPOINT_URL, and a bucket name in lower case"

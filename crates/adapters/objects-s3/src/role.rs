@@ -28,8 +28,8 @@ pub(crate) struct AssumeRoleSettings<'a> {
 }
 
 impl<'a> AssumeRoleSettings<'a> {
-    /// `None` unless the operator has chosen a role. The other variables aren't enough, because platforms set them
-    /// automatically.
+    /// Reads the role settings. Returns `None` unless `AWS_CREDENTIAL_SOURCE` selects a role: the other variables
+    /// aren't enough, because platforms set them automatically.
     pub(crate) fn read(variables: &'a EnvironmentVariables) -> Result<Option<Self>, ObjectError> {
         let source = variables.choice(SOURCE, &["keys", "web-identity", "container", "instance"])?.unwrap_or("keys");
         let need = |name: &str| {
@@ -45,7 +45,8 @@ impl<'a> AssumeRoleSettings<'a> {
                 (STS, Key::StsEndpoint, ProxyMode::Proxied, config)
             }
             "container" => {
-                // `object_store` accepts a full URI only together with a token file, and ECS has none.
+                // Default to an empty token file: `object_store` accepts a full URI only together with a token file,
+                // and ECS provides none.
                 let file = (Key::ContainerAuthorizationTokenFile, variables.get(CONTAINER_FILE).unwrap_or("/dev/null"));
                 (CONTAINER, Key::ContainerCredentialsFullUri, ProxyMode::Direct, vec![file])
             }
@@ -61,7 +62,7 @@ impl<'a> AssumeRoleSettings<'a> {
         ca_bundle: Option<&Path>,
         retry: RetryConfig,
     ) -> Result<AwsCredentialProvider, ObjectError> {
-        // The path of a container's URI is a secret.
+        // Error messages show only the service's origin, because the path of a container credentials URI is secret.
         let server = ServerInfo::new(self.service.origin().ascii_serialization());
         let base = self.service.as_str().trim_end_matches('/');
         // The credential providers of `object_store` are private, so a client is built just to get its provider.

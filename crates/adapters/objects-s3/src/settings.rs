@@ -1,4 +1,4 @@
-//! The server and the keys for a bucket.
+//! The endpoint and credentials for accessing an S3 bucket.
 
 use std::fmt;
 use std::panic::RefUnwindSafe;
@@ -55,34 +55,35 @@ impl S3Settings {
         }
     }
 
-    /// The server's `http` or `https` URL, without the bucket.
+    /// Sets the server's `http` or `https` URL, without the bucket.
     pub fn endpoint(self, url: String) -> Self {
         Self { endpoint: trimmed(&url), ..self }
     }
 
-    /// The id of the access key, and its secret.
+    /// Sets the access key id and the secret access key.
     pub fn keys(self, id: &str, secret: &str) -> Self {
         Self { key_id: trimmed(id), secret: trimmed(secret), ..self }
     }
 
-    /// The token that comes with temporary keys.
+    /// Sets the session token that comes with temporary keys.
     pub fn session_token(self, token: &str) -> Self {
         Self { session_token: trimmed(token), ..self }
     }
 
-    /// The region in signatures; `us-east-1` by default.
+    /// Sets the region used to sign requests; `us-east-1` by default.
     pub fn region(self, region: &str) -> Self {
         Self { region: trimmed(region), ..self }
     }
 
-    /// A PEM file with the certificate authorities to trust instead of the system's.
+    /// Sets a PEM file with the certificate authorities to trust instead of the system's.
     pub fn ca_bundle(self, file: PathBuf) -> Self {
         Self { ca_bundle: Some(file), ..self }
     }
 
-    /// Lets an open store take new keys from `read`, which runs before a request, at most once a second.
+    /// Lets an open store pick up rotated access keys from `read`, which is called before a request, at most once a
+    /// second.
     ///
-    /// The last keys stay while `read` gives no complete settings with keys for the same endpoint.
+    /// The store keeps its current keys unless `read` returns complete settings with keys for the same endpoint.
     pub fn renewing_keys(self, read: impl Fn() -> Option<Self> + Send + Sync + RefUnwindSafe + 'static) -> Self {
         Self { renewal: Some(Arc::new(read)), ..self }
     }
@@ -148,7 +149,8 @@ impl fmt::Debug for S3Settings {
     }
 }
 
-/// Complete settings. A client needs this type, so `object_store` never falls back to its default addresses.
+/// Validated, complete settings. An S3 client can only be built from this type, so `object_store` never falls back to
+/// its default addresses.
 pub(crate) struct ResolvedSettings<'a> {
     pub(crate) endpoint: Url,
     pub(crate) identity: CredentialSource<'a>,

@@ -5,7 +5,7 @@ use std::pin::pin;
 use bytes::Bytes;
 use futures::{Stream, StreamExt};
 
-/// The beginning of a body, which has the code of an error. The rest stays unread.
+/// Reads the first `BYTES_MAX` bytes of a response body, enough to get an S3 error code. The rest stays unread.
 pub(crate) async fn read<E>(pieces: impl Stream<Item = Result<Bytes, E>>) -> Result<Bytes, E> {
     read_up_to(pieces, BYTES_MAX).await
 }

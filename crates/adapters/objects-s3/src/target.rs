@@ -35,7 +35,7 @@ impl Target {
     /// Like [`open`](Self::open), but first creates a missing directory, private to the user. Never creates a bucket.
     ///
     /// # Errors
-    /// Also if the directory's parent is missing, as with a disk that isn't mounted.
+    /// Fails like `open`, and also if the directory's parent is missing, as with a disk that isn't mounted.
     pub fn create(&self, settings: &S3Settings) -> Result<Arc<dyn ObjectStore>, ObjectError> {
         if let ParsedStoreUrl::Directory(path) = &self.0 {
             DirectoryStore::create(path)?;

@@ -53,7 +53,8 @@ pub(crate) async fn while_moving<T>(
     let start = Instant::now();
     loop {
         let last = *moved_at.borrow();
-        // The draining of buffers can't be observed, and takes longer on a link that was slow so far.
+        // Extend the stall timeout by the duration of the upload so far: we can't observe the send buffers draining,
+        // and that takes longer on a slow link.
         match timeout_at(last + pause_max + last.saturating_duration_since(start), &mut work).await {
             Ok(done) => return Some(done),
             Err(_) if *moved_at.borrow() == last => return None,
@@ -62,7 +63,7 @@ pub(crate) async fn while_moving<T>(
     }
 }
 
-/// Converts the error to a kind after which `object_store` retries a put.
+/// Converts an HTTP error to the kind `Interrupted`, so that `object_store` retries the put.
 fn failure(error: reqwest::Error) -> HttpError {
     HttpError::new(HttpErrorKind::Interrupted, error.without_url())
 }

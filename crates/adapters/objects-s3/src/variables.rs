@@ -1,4 +1,4 @@
-//! The values of optional variables.
+//! Reads and validates the optional `AWS_*` environment variables.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use reqwest::Url;
 
 use crate::failure::refused;
 
-/// Values by name. No error quotes a value, which may be a misplaced secret.
+/// The values of environment variables, by name. Errors never quote a value, because it may be a misplaced secret.
 #[derive(Clone, Default)]
 pub(crate) struct EnvironmentVariables(pub(crate) BTreeMap<&'static str, String>);
 
@@ -16,7 +16,8 @@ impl EnvironmentVariables {
         self.0.get(name).map(String::as_str)
     }
 
-    /// The one of `words` that the variable names, in any case.
+    /// Returns the entry of `words` that equals the variable's value, ignoring case, or `None` if the variable is
+    /// unset. Any other value is an error.
     pub(crate) fn choice(&self, name: &str, words: &[&'static str]) -> Result<Option<&'static str>, ObjectError> {
         let Some(value) = self.get(name) else { return Ok(None) };
         let word = words.iter().copied().find(|word| word.eq_ignore_ascii_case(value));
@@ -24,7 +25,7 @@ impl EnvironmentVariables {
     }
 }
 
-/// Refuses a value that can't be part of a header.
+/// Checks that the value of the variable `name` can be sent in an HTTP header.
 pub(crate) fn header<'a>(name: &str, value: Option<&'a str>) -> Result<Option<&'a str>, ObjectError> {
     if value.is_some_and(|value| !value.bytes().all(|byte| byte.is_ascii_graphic())) {
         return Err(refused(format!("{name} contains a space or an unusual character: copy the value again")));

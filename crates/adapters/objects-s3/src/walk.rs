@@ -6,15 +6,15 @@ use std::path::{Path, PathBuf};
 
 use blockraft_objects::ObjectInfo;
 
-/// Follows symbolic links. Skips staging files, names that aren't valid keys, links to ancestors, and subdirectories
-/// that it has no permission to read.
+/// A recursive directory listing that follows symbolic links. Skips staging files, names that aren't valid keys, links
+/// to ancestors, and subdirectories that it has no permission to read.
 pub(crate) struct DirectoryWalk {
     open: Vec<OpenDirectory>,
 }
 
 struct OpenDirectory {
     entries: ReadDir,
-    /// The path without links.
+    /// The directory's canonical path, with symbolic links resolved.
     path: PathBuf,
     /// The common prefix of the keys in this directory.
     prefix: String,
@@ -29,7 +29,7 @@ impl DirectoryWalk {
         }
     }
 
-    /// The next objects; none at the end.
+    /// Returns the next page of objects, which is empty once the listing is complete.
     pub(crate) fn page(&mut self) -> io::Result<Vec<ObjectInfo>> {
         let mut page = Vec::new();
         while page.len() < PAGE_OBJECTS_MAX
@@ -47,8 +47,8 @@ impl DirectoryWalk {
             let key = format!("{}{name}", level.prefix);
             match self.visit(&entry, key) {
                 Err(error) if error.kind() == ErrorKind::NotFound => {}
-                // Skips a forbidden subdirectory such as `lost+found`. An error for the listed directory itself is
-                // never skipped, or it would seem emptier than it is.
+                // Skip a subdirectory that we may not read, such as `lost+found`. Never skip an error for the listed
+                // directory itself, or the listing would silently be incomplete.
                 Err(error)
                     if error.kind() == ErrorKind::PermissionDenied
                         && (self.open.len() > 1 || entry.path().is_dir()) => {}
@@ -59,7 +59,7 @@ impl DirectoryWalk {
     }
 
     fn visit(&mut self, entry: &DirEntry, key: String) -> io::Result<Option<ObjectInfo>> {
-        // A broken link may stand for an object. It is listed, so that only its reader fails.
+        // List a broken symbolic link as an object, so that only reading that object fails, not the whole listing.
         let metadata = fs::metadata(entry.path()).or_else(|_| entry.metadata())?;
         if metadata.is_dir() {
             self.enter(&entry.path(), &key)?;
@@ -77,8 +77,8 @@ impl DirectoryWalk {
     }
 }
 
-/// The final name of a staging file. `object_store` writes to `name#1`, or a higher number, and renames the file at the
-/// end.
+/// Returns the final name of a staging file, or `None` for any other file. `object_store` writes to `name#1`, or a
+/// higher number, and then renames the file.
 pub(crate) fn staged_name(file: &str) -> Option<&str> {
     let (name, number) = file.split_once('#')?;
     (!number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit())).then_some(name)

@@ -28,13 +28,13 @@ pub(crate) struct ChecksummedFile<F> {
 }
 
 impl<F: StorageBackend> ChecksummedFile<F> {
-    /// Starts a table in an empty file.
+    /// Initialises an empty file by writing the format marker.
     pub(crate) fn create(file: F) -> io::Result<Self> {
         file.set_len(PAGE_BYTES).and_then(|()| file.write(0, &FORMAT)).map_err(to_io)?;
         Ok(Self { file, unsynced_bytes: AtomicUsize::new(0) })
     }
 
-    /// Refuses a file without a header, which redb would take for a new database.
+    /// Opens an existing table file. Refuses a file without a header, which redb would mistake for a new database.
     pub(crate) fn open(file: F) -> io::Result<Self> {
         let mut format = [0; FORMAT.len()];
         if file.len().map_err(to_io)? >= 2 * PAGE_BYTES {
@@ -120,7 +120,8 @@ impl<F: StorageBackend> StorageBackend for ChecksummedFile<F> {
     }
 }
 
-/// Splits an access at the ends of groups. Each part is a first page and a number of pages.
+/// Splits a read or write into runs of pages that don't cross a checksum group's boundary. Yields each run's first page
+/// and page count.
 fn runs(offset: u64, length: usize) -> Result<impl Iterator<Item = (u64, usize)>, BackendError> {
     let length = length as u64;
     if offset == 0 || !offset.is_multiple_of(PAGE_BYTES) || !length.is_multiple_of(PAGE_BYTES) {
@@ -163,12 +164,13 @@ fn to_io(error: BackendError) -> io::Error {
     }
 }
 
-/// One sync for a large batch would hold up the syncs of other files on the disk, such as a Raft log.
+/// The file is synced whenever this many bytes have been written. A single sync for a large batch would delay the syncs
+/// of other files on the disk, such as a Raft log.
 const UNSYNCED_BYTES_MAX: usize = 16 << 20;
-/// The first bytes of the file. The last one is the version.
+/// The magic bytes at the start of the file. The last byte is the format version.
 const FORMAT: [u8; CHECKSUM_BYTES] = *b"brtable1";
 const CHECKSUM_BYTES: usize = 8;
-/// Fixed by redb's file format, like the page size.
+/// The size of redb's header. Like the page size, it is fixed by redb's file format.
 const HEADER_BYTES: usize = 320;
 const PAGE_BYTES: u64 = 4096;
 /// The file offset at which the header's page ends.

@@ -9,13 +9,13 @@ use blockraft_platform::{VolumeSpace, allocated_bytes, sync_with_ancestors};
 
 use crate::checksummed_file::HEADER_END;
 
-/// An open file that nobody else can lock, and its directory.
+/// An open, exclusively locked file, and the path of its directory.
 #[derive(Debug)]
 pub(crate) struct LockedFile(File, PathBuf);
 
 impl LockedFile {
-    /// Opens the file. If it doesn't exist, `create` fills and syncs it under another name, so that an incomplete file at
-    /// `path` is always damage.
+    /// Opens and locks the file. If it doesn't exist, `create` fills and syncs it under a temporary name, so that an
+    /// incomplete file at `path` always indicates damage.
     pub(crate) fn open(path: &Path, create: impl FnOnce(File) -> io::Result<()>) -> io::Result<Self> {
         let path = path::absolute(path)?;
         let directory = path.parent().ok_or(io::ErrorKind::IsADirectory)?;
@@ -26,7 +26,7 @@ impl LockedFile {
                 File::options().read(true).write(true).create(true).truncate(false).open(&unfinished)?,
                 directory,
             )?;
-            // Another process may have finished the file since the first check.
+            // Check again under the lock: another process may have created the file meanwhile.
             if !path.try_exists()? {
                 file.0.set_len(0)?;
                 create(file.handle()?)?;
@@ -34,9 +34,11 @@ impl LockedFile {
             }
         }
         let file = Self::lock(File::options().read(true).write(true).open(&path)?, directory)?;
-        // A commit syncs its pages before the header refers to them, so only the header can read back without being durable.
+        // After a failed sync, the page cache may hold data that the disk lacks. Only the header needs reconciling,
+        // because a commit syncs its pages before the header refers to them.
         reconcile(&file.0, ..HEADER_END)?;
-        // At every start, since the process that created the file may have been killed before these syncs.
+        // Sync the directories on every open, since the process that created the file may have been killed before it
+        // synced them.
         sync_with_ancestors(directory)?;
         Ok(file)
     }
@@ -45,7 +47,8 @@ impl LockedFile {
         self.0.try_clone()
     }
 
-    /// The file's volume, and how much of it the file takes. `None` on a file system that doesn't know its size.
+    /// Returns the size and free space of the file's volume, and the bytes allocated to the file. `None` if the file
+    /// system doesn't report its size.
     pub(crate) fn measure(&self) -> Option<(VolumeSpace, u64)> {
         let volume = VolumeSpace::at(&self.1).ok().filter(|volume| volume.bytes != 0)?;
         Some((volume, allocated_bytes(&self.0.metadata().ok()?)))
@@ -65,7 +68,8 @@ impl LockedFile {
 
 impl Drop for LockedFile {
     fn drop(&mut self) {
-        // A child process that is just starting holds a copy of the file, and would keep the lock.
+        // Unlock explicitly: a child process that is just starting has a copy of the file descriptor, which would keep
+        // the lock alive.
         let _ = self.0.unlock();
     }
 }

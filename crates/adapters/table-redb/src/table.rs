@@ -22,7 +22,7 @@ use crate::usage::SpaceUsage;
 
 /// An ordered table in one file. The source of each of its errors is an [`io::Error`].
 pub struct RedbTable {
-    /// The latest commit, which all new views share. The fields are dropped in this order.
+    /// A view of the latest commit, which all new views share. Declared first so that it is dropped before `database`.
     latest: RwLock<RedbView>,
     /// Held during a commit, so that `latest` changes in the order of commits.
     state: Mutex<FlushState>,
@@ -121,8 +121,9 @@ impl Table for RedbTable {
         Some(space)
     }
 
-    /// Writes wait during the count, since they couldn't reuse any page meanwhile. Damage is ignored here, and reported
-    /// by the read that needs the page.
+    /// Measures the tree's size to find out how much of the file is reusable. Blocks writes meanwhile, since they
+    /// couldn't reuse any page during the measurement. Damage is ignored here, and reported by the read that needs the
+    /// page.
     fn count_reusable_space(&self) {
         let _no_commit = self.state.lock();
         if !self.usage.lock().is_count_due() {
@@ -202,6 +203,8 @@ fn apply(database: &Database, changes: &[Change]) -> Result<(), redb::Error> {
     Ok(transaction.commit()?)
 }
 
+/// Makes all earlier commits durable with an empty, synced commit.
+///
 /// Every durable commit must save the list of free pages ("quick repair"), or opening after a crash walks the whole file.
 /// Later commits without a sync keep that list valid: they change neither the file's primary header slot nor its pages.
 fn make_durable(database: &Database) -> Result<(), redb::Error> {
@@ -210,7 +213,8 @@ fn make_durable(database: &Database) -> Result<(), redb::Error> {
     Ok(transaction.commit()?)
 }
 
-/// Converts redb's errors, and its panics at damage that the checksums can't detect.
+/// Runs `call` and converts redb's errors to I/O errors. Also catches the panics that redb raises on damage that the
+/// checksums can't detect.
 fn guarded<T>(call: impl FnOnce() -> Result<T, redb::Error>) -> io::Result<T> {
     match catch_unwind(AssertUnwindSafe(call)) {
         Ok(Ok(value)) => Ok(value),

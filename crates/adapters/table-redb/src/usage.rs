@@ -6,14 +6,15 @@ use blockraft_table::Change;
 
 #[derive(Default)]
 pub(crate) struct SpaceUsage {
-    /// An upper bound on the tree's size; `None` before the first count.
+    /// An upper bound on the B-tree's size in bytes; `None` until it is first measured.
     tree_bytes_max: Option<u64>,
     is_exact: bool,
     next_count: Option<Instant>,
 }
 
 impl SpaceUsage {
-    /// Each new row may split a page, and a large one is rounded up to a power of two.
+    /// Raises the size estimate by the worst case for `changes`: each inserted entry may split a page, and a large
+    /// entry is rounded up to a power of two.
     pub(crate) fn add(&mut self, changes: &[Change]) {
         self.is_exact = false;
         let Some(tree_bytes) = &mut self.tree_bytes_max else { return };
@@ -28,7 +29,8 @@ impl SpaceUsage {
         !self.is_exact && self.next_count.is_none_or(|next| Instant::now() >= next)
     }
 
-    /// Records a count that `began` earlier. Counts take at most a tenth of the time.
+    /// Records the tree size from a measurement that started at `began`, and delays the next one so that measuring
+    /// takes at most a tenth of the time.
     pub(crate) fn counted(&mut self, tree_bytes: u64, began: Instant) {
         *self =
             Self { tree_bytes_max: Some(tree_bytes), is_exact: true, next_count: Some(began + 10 * began.elapsed()) };
@@ -36,7 +38,7 @@ impl SpaceUsage {
 
     /// The reusable bytes of a file that takes `allocated` bytes on its volume.
     pub(crate) fn reusable_bytes(&self, allocated: u64) -> u64 {
-        // The checksums, and redb's own tables.
+        // Allow for the space used by the page checksums and by redb's internal tables.
         let overhead = allocated / 256 + (1 << 20);
         self.tree_bytes_max.map_or(0, |tree_bytes| allocated.saturating_sub(tree_bytes).saturating_sub(overhead))
     }

@@ -5,11 +5,11 @@ use core::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use foldhash::quality::RandomState;
 
-/// A superset of the inserted keys. Readers see an insertion once they have synchronised with its thread.
+/// A Bloom filter of keys. A reader sees an insertion once it has synchronised with the inserting thread.
 pub(crate) struct BloomFilter {
-    /// Never empty.
+    /// The filter's bits; at least one word.
     words: Box<[AtomicU64]>,
-    /// The insertions that set a new bit.
+    /// The approximate number of keys: counts the insertions that set at least one new bit.
     keys: AtomicUsize,
     hasher: RandomState,
 }
@@ -20,8 +20,8 @@ impl BloomFilter {
         Self { words, keys: AtomicUsize::new(0), hasher: RandomState::default() }
     }
 
-    /// Must be called by one thread at a time. It avoids atomic read-modify-write operations, so that the cache misses
-    /// of successive insertions overlap.
+    /// Inserts a key. Must be called by one thread at a time. It avoids atomic read-modify-write operations, so that
+    /// the cache misses of successive insertions overlap.
     pub(crate) fn insert(&self, key: &[u8]) {
         let (word, bits) = self.locate(key);
         let before = word.load(Ordering::Relaxed);
@@ -51,7 +51,8 @@ impl BloomFilter {
         self.keys.load(Ordering::Relaxed) <= self.bytes() / 4 * 3
     }
 
-    /// The hash's upper half chooses the word, and its lower half the bits.
+    /// Returns the word and the bit mask for `key`. The upper half of the key's hash chooses the word, and the lower
+    /// half the bits.
     fn locate(&self, key: &[u8]) -> (&AtomicU64, u64) {
         let hash = self.hasher.hash_one(key);
         let bits = (0..PROBES).fold(0, |bits, number| bits | 1 << (hash >> (6 * number) & 63));
@@ -59,5 +60,5 @@ impl BloomFilter {
     }
 }
 
-/// The bits that a key sets.
+/// The number of bits set for each key.
 const PROBES: u32 = 4;

@@ -10,16 +10,16 @@ use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
 use parking_lot::Mutex;
 
-/// Changes in the order of their arrival. *Version* n of the buffer consists of its first n changes.
+/// Buffered changes to a table, in arrival order. *Version* n of the buffer consists of its first n changes.
 #[derive(Default)]
 pub(crate) struct WriteBuffer {
-    /// The key and then the value of each record.
+    /// The keys and values of all records, concatenated; each key is followed by its value.
     bytes: Vec<u8>,
     records: Vec<BufferRecord>,
-    /// The number of the newest record of each key.
+    /// For each key, the index in `records` of its newest record.
     newest: HashTable<u32>,
     hasher: RandomState,
-    /// Built only if the buffer is scanned often.
+    /// A sorted index of the keys, built only if the buffer is scanned often.
     ordered: Mutex<SortedKeys>,
 }
 
@@ -41,7 +41,7 @@ struct BufferRecord {
     earlier: Option<u32>,
 }
 
-/// The keys of the first `records` records.
+/// A sorted index of a buffer's keys, built incrementally. It covers the first `records` records.
 #[derive(Default)]
 struct SortedKeys {
     keys: BTreeSet<Box<[u8]>>,
@@ -61,22 +61,23 @@ impl WriteBuffer {
         }
     }
 
-    /// The current version.
+    /// The buffer's current version, which is the number of changes in it.
     pub(crate) const fn version(&self) -> usize {
         self.records.len()
     }
 
-    /// The bytes of all records.
+    /// The total size of all records in bytes, including their keys and values.
     pub(crate) const fn bytes(&self) -> usize {
         self.bytes.len() + self.records.len() * size_of::<BufferRecord>()
     }
 
-    /// What `change` adds to [`bytes`](Self::bytes). A buffer can't take the removal of a range.
+    /// How much `change` would add to [`bytes`](Self::bytes). `None` for a range removal, which can't be buffered.
     pub(crate) fn bytes_of(change: &Change) -> Option<usize> {
         key_and_value(change).map(|(key, value)| key.len() + value.map_or(0, <[u8]>::len) + size_of::<BufferRecord>())
     }
 
-    /// Adds changes that have [a size](Self::bytes_of). The caller keeps the buffer below 4 GiB.
+    /// Appends `changes`, all of which must be [bufferable](Self::bytes_of). The caller must keep the buffer below 4
+    /// GiB.
     pub(crate) fn add(&mut self, changes: &[Change]) {
         let Self { bytes, records, newest, hasher, .. } = self;
         for (key, value) in changes.iter().filter_map(key_and_value) {
@@ -107,7 +108,8 @@ impl WriteBuffer {
         }
     }
 
-    /// A copy of the key's [`BufferedValue`], if `version` changes the key.
+    /// Returns a copy of the key's [`BufferedValue`] as of `version`, or `None` if that version has no change for the
+    /// key.
     #[expect(clippy::option_option, reason = "a key is unchanged, removed or set")]
     pub(crate) fn copy(&self, version: usize, key: &[u8]) -> Option<Option<Vec<u8>>> {
         let record = |number: u32| self.records[number as usize];
@@ -119,10 +121,11 @@ impl WriteBuffer {
         Some(record(number).value(&self.bytes).map(<[u8]>::to_vec))
     }
 
-    /// The first changes of `version` in `range`, by key, up to the `sets_max`th change that sets a value. The range's
-    /// end must not be before its first key.
+    /// Returns the changes in `range` as of `version`, sorted by key, and stops after `sets_max` changes that set a
+    /// value. The range's end must not be before its first key.
     ///
-    /// `None` if the call has only sorted some more keys. The caller releases its lock, and calls again.
+    /// Returns `None` if the sorted index doesn't cover `version` yet and the call only extended it. The caller then
+    /// releases its lock and calls again.
     pub(crate) fn scan(&self, version: usize, range: KeyRange<'_>, sets_max: usize) -> Option<Vec<BufferedChange>> {
         let mut ordered = self.ordered.lock();
         if ordered.unordered_scans < UNORDERED_SCANS_MAX {
@@ -139,7 +142,7 @@ impl WriteBuffer {
         (version <= ordered.records).then(|| self.changes(version, keys.map(AsRef::as_ref), sets_max))
     }
 
-    /// The keys whose first record is among `records`.
+    /// The keys that first appear in the given range of records.
     fn new_keys(&self, records: Range<usize>) -> impl Iterator<Item = &[u8]> {
         let firsts = self.records[records].iter().filter(|record| record.earlier.is_none());
         firsts.map(|record| record.key(&self.bytes))
@@ -165,7 +168,7 @@ impl WriteBuffer {
         found
     }
 
-    /// The newest change of each key, by key.
+    /// Returns the newest change of each key, sorted by key.
     pub(crate) fn sorted(&self) -> Vec<(&[u8], BufferedValue<'_>)> {
         let newest = self.records.iter().filter(|record| !record.is_replaced);
         let mut newest: Vec<_> = newest.map(|record| (head(record.key(&self.bytes)), record)).collect();
@@ -186,7 +189,7 @@ impl BufferRecord {
     }
 }
 
-/// The first bytes of a key, which decide most comparisons without reading the whole key.
+/// The first 16 bytes of a key as an integer, which decides most comparisons without reading the whole key.
 fn head(key: &[u8]) -> u128 {
     let mut head = [0; 16];
     head.iter_mut().zip(key).for_each(|(to, from)| *to = *from);
@@ -201,9 +204,9 @@ fn key_and_value(change: &Change) -> Option<(&[u8], BufferedValue<'_>)> {
     }
 }
 
-/// The first scans of a buffer filter all records, which is far cheaper than sorting the keys. The limit exceeds the
-/// routine scans that a busy node makes within the life of a buffer.
+/// How many scans of a buffer run without a sorted index. They filter all records, which is far cheaper than sorting
+/// the keys. The limit is higher than the number of routine scans that a busy node makes during a buffer's lifetime.
 pub(crate) const UNORDERED_SCANS_MAX: usize = 64;
 
-/// Limits how long a scan holds up writers while it sorts keys.
+/// Maximum number of records that one call adds to the sorted index. Limits how long a scan blocks writers.
 const ORDERED_AT_ONCE: usize = 512;

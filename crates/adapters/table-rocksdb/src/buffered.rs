@@ -1,4 +1,4 @@
-//! A table that gathers small batches in memory, and passes them on as one sorted batch.
+//! A table that gathers small batches in memory, and writes them to RocksDB as one sorted batch.
 //!
 //! RocksDB's memtable is a skip list. The keys of blocks are random, so each insertion misses the processor's caches
 //! many times. Thousands of sorted keys share most of these misses.
@@ -16,11 +16,12 @@ use crate::buffered_view::BufferedView;
 use crate::table::RocksTable;
 use crate::worker::WriterThread;
 
-/// A [`Table`] with a write-behind buffer. Reads see the buffer.
+/// A [`Table`] with a write-behind buffer. Reads see the buffered changes.
 ///
-/// A thread `table-write` passes a full buffer on while the next buffer fills. A later write or flush reports the
-/// thread's error, and from then on every write fails. A flush and the drop pass all changes on. So does a batch that
-/// removes a range or is as large as a buffer, and then goes straight to the table.
+/// The thread `table-write` writes a full buffer to the underlying table while the next buffer fills. A later write or
+/// flush reports the thread's error, and from then on every write fails. Flushing or dropping the table writes out all
+/// buffered changes. So does a batch that removes a range or is as large as a buffer; that batch then goes straight to
+/// the underlying table.
 pub struct BufferedTable<T: Table = RocksTable> {
     shared: Arc<SharedBufferedTable<T>>,
     /// Locked for every write.
@@ -30,7 +31,7 @@ pub struct BufferedTable<T: Table = RocksTable> {
 
 #[derive(Default)]
 struct WriterState {
-    /// Passes the full buffer on. Started when the first buffer is full.
+    /// The thread that writes the full buffer to the table. Started when the first buffer is full.
     worker: Option<WriterThread>,
     has_failed: bool,
 }
@@ -47,7 +48,7 @@ struct SharedBufferedTable<T> {
 #[derive(Default)]
 struct WriteBufferPair {
     filling: Arc<RwLock<WriteBuffer>>,
-    /// Older than `filling`. Kept until the table has its changes, and so also after a failure.
+    /// The previous buffer, kept until its changes have been written to the table. It stays if that write fails.
     full: Option<Arc<RwLock<WriteBuffer>>>,
 }
 
@@ -58,9 +59,9 @@ impl<T: Table + RefUnwindSafe> RefUnwindSafe for BufferedTable<T> {}
 impl BufferedTable {
     /// Buffers the writes to `table`, which must have no other writer.
     ///
-    /// A buffer is full with `bytes_max`, at most 64 MiB, and its last batch may add as much again. With its indexes,
-    /// a full buffer takes up to about three times these bytes. There are two buffers, and an open view may keep two
-    /// earlier ones.
+    /// A buffer is full once it holds `bytes_max` bytes (capped at 64 MiB), and its last batch may add as much again.
+    /// With its indexes, a full buffer takes up to about three times these bytes. There are two buffers, and an open
+    /// view may keep two earlier ones.
     ///
     /// After many writes, a Bloom filter serves most lookups of absent keys. The filter takes one to two bytes per key
     /// of the table, and between 4 and 128 times `bytes_max`. A larger table has no filter. The earlier filter stays
@@ -78,7 +79,7 @@ impl<T: Table> BufferedTable<T> {
         Self { shared, writing: Mutex::default(), bytes_max: bytes_max.min(BYTES_MAX) }
     }
 
-    /// Runs `write` unless a write has failed.
+    /// Runs `write` under the write lock, unless an earlier write has failed.
     fn guarded(
         &self,
         write: impl FnOnce(&mut Option<WriterThread>) -> Result<(), WriteError>,
@@ -87,7 +88,7 @@ impl<T: Table> BufferedTable<T> {
         if writing.has_failed {
             return Err(WriteError { source: "an earlier write to the table failed".into() });
         }
-        // Set beforehand, so that a panic counts as a failure, and the drop doesn't repeat the write.
+        // Set the flag before writing, so that a panic counts as a failure and `drop` doesn't repeat the write.
         writing.has_failed = true;
         write(&mut writing.worker).inspect(|()| writing.has_failed = false)
     }
@@ -105,14 +106,15 @@ impl<T: Table> BufferedTable<T> {
                 let shared = Arc::clone(&self.shared);
                 *worker = WriterThread::start(move || shared.pass_on());
             }
-            // If no thread can be started, the next rotation passes the buffer on.
+            // Write the full buffer in the background. If no thread could be started, the next `rotate` writes it
+            // instead.
             worker.iter_mut().for_each(WriterThread::run);
         }
         self.shared.buffers.read().filling.write().add(&batch.changes);
         Ok(())
     }
 
-    /// Waits until the table has the full buffer, and then makes the filling buffer the full one.
+    /// Waits until the full buffer has been written to the table, and then makes the filling buffer the full one.
     fn rotate(&self, worker: &mut Option<WriterThread>) -> Result<(), WriteError> {
         worker.as_mut().map_or(Ok(()), WriterThread::wait)?;
         self.shared.pass_on()?;
@@ -138,7 +140,7 @@ impl<T: Table> SharedBufferedTable<T> {
     /// Moves the changes of the full buffer, if any, to the table.
     fn pass_on(&self) -> Result<(), WriteError> {
         let Some(full) = self.buffers.read().full.clone() else { return Ok(()) };
-        // No writer waits for the lock of a full buffer.
+        // Holding the read lock during this write blocks nobody: a full buffer is never modified.
         (self.write)(&self.table, &full.read().sorted())?;
         self.buffers.write().full = None;
         Ok(())
@@ -147,8 +149,8 @@ impl<T: Table> SharedBufferedTable<T> {
 
 impl<T: Table> Table for BufferedTable<T> {
     fn view(&self) -> Box<dyn View + '_> {
-        // The locks hold back rotations and additions. The table's view may have the full buffer's changes already,
-        // which is harmless. Batches go straight to the table only while both buffers are empty.
+        // Hold both locks so that no rotation or write happens while the view is built. The underlying view may already
+        // include the full buffer's changes, which is harmless. A batch bypasses the buffers only while both are empty.
         let buffers = self.shared.buffers.read();
         let filling = buffers.filling.read();
         let mut view = self.shared.table.view();
@@ -191,7 +193,7 @@ impl<T: Table> Table for BufferedTable<T> {
 
 impl<T: Table> Drop for BufferedTable<T> {
     fn drop(&mut self) {
-        // Only a flush promises durability.
+        // Write out the buffers, but ignore an error: only a flush promises durability.
         let _ = self.guarded(|worker| self.pass_all_on(worker));
     }
 }
@@ -202,7 +204,7 @@ impl<T: Table> fmt::Debug for BufferedTable<T> {
     }
 }
 
-/// Keeps the offsets of a buffer within 32 bits.
+/// Upper limit for the configured buffer size, so that offsets into a buffer fit in 32 bits.
 const BYTES_MAX: usize = 64 << 20;
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! One version of a buffer on top of a view.
+//! A view that overlays one version of a write buffer on an underlying view.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,7 +9,8 @@ use parking_lot::RwLock;
 
 use crate::buffer::WriteBuffer;
 
-/// Never holds the buffer's lock while it reads from `below`, which may wait for the disk.
+/// Overlays a write buffer on the view `below`. Never holds the buffer's lock while it reads from `below`, which may
+/// wait for the disk.
 pub(crate) struct BufferedView<'a> {
     below: Box<dyn View + 'a>,
     buffer: Arc<RwLock<WriteBuffer>>,
@@ -17,7 +18,7 @@ pub(crate) struct BufferedView<'a> {
 }
 
 impl<'a> BufferedView<'a> {
-    /// `below` with the changes of `version`.
+    /// Returns a view of `below` with the first `version` changes of `buffer` applied.
     pub(crate) fn over(
         below: Box<dyn View + 'a>,
         buffer: &Arc<RwLock<WriteBuffer>>,
@@ -35,7 +36,7 @@ impl View for BufferedView<'_> {
 
     fn get_many(&self, keys: &[&[u8]]) -> Result<Vec<Option<Vec<u8>>>, ReadError> {
         let buffer = self.buffer.read();
-        // Fast path: the keys of new blocks are usually not in the buffer, and then the lists below aren't needed.
+        // Fast path: if none of the keys is buffered, as is usual for new blocks, there are no results to merge.
         if !keys.iter().any(|key| buffer.copy(self.version, key).is_some()) {
             drop(buffer);
             return self.below.get_many(keys);
@@ -54,7 +55,8 @@ impl View for BufferedView<'_> {
         let mut page = limit;
         while found.len() < limit && first.as_slice() < range.end {
             let below = self.below.scan(KeyRange { first: &first, end: range.end }, page)?;
-            // More keys may follow a full page.
+            // If the page is full, `below` may have more keys, so merge buffered changes only up to the page's last
+            // key.
             let end = match below.last() {
                 Some((last, _)) if below.len() == page => [last.as_slice(), &[0]].concat(),
                 _ => range.end.to_vec(),
@@ -69,7 +71,7 @@ impl View for BufferedView<'_> {
             let mut merged: BTreeMap<_, _> = below.into_iter().map(|(key, value)| (key, Some(value))).collect();
             merged.extend(changed);
             found.extend(merged.into_iter().filter_map(|(key, value)| Some((key, value?))).take(wanted));
-            // Growing pages get past many removed keys with few scans.
+            // Double the page size, so that a long run of removed keys takes few scans.
             page = page.saturating_mul(2);
             first = end;
         }

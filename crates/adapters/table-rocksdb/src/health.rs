@@ -20,7 +20,8 @@ impl DatabaseHealth {
     /// The health of the database in the directory `path`, including damage that an earlier process recorded.
     #[must_use]
     pub fn of(path: &Path) -> Self {
-        // A directory that can't be read is no evidence of damage, and opening the database reports it.
+        // Treat an error as "not marked": an unreadable directory is no evidence of damage, and opening the database
+        // will report it.
         let is_marked = matches!(path.with_extension(MARKER).try_exists(), Ok(true));
         Self { path: path.to_owned(), is_damaged: is_marked.into() }
     }
@@ -58,12 +59,12 @@ impl DatabaseHealth {
         }
     }
 
-    /// Notes a failure. Wrong contents and missing files are damage.
+    /// Marks the database as damaged if `cause` indicates wrong contents or a missing file.
     pub fn note(&self, cause: &Cause) {
         let kind = cause.downcast_ref::<rocksdb::Error>().map(rocksdb::Error::kind);
         let is_wrong =
             matches!(kind, Some(ErrorKind::Corruption | ErrorKind::InvalidArgument | ErrorKind::NotSupported));
-        // RocksDB also reports a file that it can't reach as corruption.
+        // Rule out transient system errors: RocksDB also reports a file that it can't access as corruption.
         let passes = PASSING.iter().any(|errno| names(cause, *errno));
         if !passes && (is_wrong || names(cause, Errno::NOENT)) {
             self.mark_damaged();
@@ -90,7 +91,7 @@ impl DatabaseHealth {
 
     /// Records that the database is damaged.
     pub fn mark_damaged(&self) {
-        // Without the file, the next process finds the damage again.
+        // Ignore an error: without the marker file, the next process detects the damage again.
         let _ = File::options().append(true).create(true).open(self.marker());
         self.is_damaged.store(true, Ordering::Release);
     }
@@ -108,12 +109,13 @@ impl DatabaseHealth {
     }
 }
 
-/// File systems with checksums report a mismatch as either error.
+/// Whether `cause` is a device error: `EIO` or `EBADMSG`. File systems with checksums report a mismatch as one of the
+/// two.
 fn is_of_device(cause: &Cause) -> bool {
     names(cause, Errno::IO) || names(cause, Errno::BADMSG)
 }
 
-/// RocksDB passes on only the text of the system's error.
+/// Whether the message of `cause` contains the description of `errno`. RocksDB reports system errors only as text.
 fn names(cause: &Cause, errno: Errno) -> bool {
     let text = io::Error::from(errno).to_string();
     cause.to_string().contains(text.split_once(" (").map_or(text.as_str(), |(words, _)| words))

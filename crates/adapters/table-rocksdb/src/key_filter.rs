@@ -16,24 +16,24 @@ use parking_lot::{Mutex, RwLock};
 use crate::bloom::BloomFilter;
 
 pub(crate) struct KeyFilter {
-    /// The smallest and the largest size.
+    /// The minimum and maximum size of the Bloom filter.
     bytes: RangeInclusive<usize>,
-    /// Has every key of the table.
+    /// The Bloom filter that reads use, which contains every key of the table. `None` while there is no such filter.
     complete: RwLock<Option<Arc<BloomFilter>>>,
-    /// Locked for every write to the table.
+    /// The progress of building a filter. Locked for every write to the table.
     stage: Mutex<KeyFilterState>,
 }
 
 enum KeyFilterState {
     /// A scan begins once this many more keys have been written.
     Waiting(usize),
-    /// The filter has the keys before `next`, and all keys written since the scan began.
+    /// A new filter is being built. It contains the keys before `next`, and all keys written since the scan began.
     Scanning { bloom: Arc<BloomFilter>, next: Vec<u8> },
-    /// The complete filter has spare capacity.
+    /// The filter contains every key and has spare capacity, so no scan is needed.
     Complete,
 }
 
-/// How a part of a scan ended.
+/// The result of one step of the scan that adds a table's existing keys to a filter.
 pub(crate) enum ScanOutcome {
     /// The scan stopped before this key.
     Until(Vec<u8>),
@@ -42,12 +42,12 @@ pub(crate) enum ScanOutcome {
     Failed,
 }
 
-// After a panic, the filter has too many keys at worst.
+// Unwind safe: at worst, a panic leaves extra keys in the filter, which only cause false positives.
 impl UnwindSafe for KeyFilter {}
 impl RefUnwindSafe for KeyFilter {}
 
 impl KeyFilter {
-    /// A filter that grows within `bytes`, for up to a key per byte.
+    /// Creates a key filter whose size grows within the range `bytes`. It holds up to one key per byte.
     pub(crate) fn new(bytes: RangeInclusive<usize>) -> Self {
         let stage = Mutex::new(KeyFilterState::Waiting(bytes.start() / BYTES_PER_FIRST_KEY));
         Self { bytes, complete: RwLock::default(), stage }
@@ -58,15 +58,18 @@ impl KeyFilter {
         self.complete.read().as_ref().is_some_and(|bloom| !bloom.may_contain(key))
     }
 
-    /// Takes a snapshot of the table, and returns a filter with all of its keys, if there is one.
+    /// Calls `snapshot`, and returns its result with a Bloom filter that contains all keys of that snapshot, if one is
+    /// available.
     pub(crate) fn with_snapshot<S>(&self, snapshot: impl FnOnce() -> S) -> (S, Option<Arc<BloomFilter>>) {
-        // An earlier filter could lack keys written since, and a later one keys removed since.
+        // Hold the lock while taking the snapshot. An older filter could lack keys written before the snapshot, and a
+        // newer one could lack keys removed after it.
         let complete = self.complete.read();
         (snapshot(), complete.clone())
     }
 
-    /// Runs `write`, which sets `keys`. It may then call `scan` to insert a given number of existing keys, starting at
-    /// a given key. `estimate` returns the approximate number of keys in the table.
+    /// Adds `keys` to the filter and runs `write`, which writes them to the table. May then call `scan` to insert a
+    /// given number of existing keys, starting at a given key. `estimate` returns the approximate number of keys in the
+    /// table.
     pub(crate) fn write<'a, T>(
         &self,
         keys: impl Iterator<Item = &'a [u8]>,
@@ -98,9 +101,10 @@ impl KeyFilter {
                     *self.complete.write() = Some(Arc::clone(bloom));
                     *stage = KeyFilterState::Complete;
                 }
-                // Without a filter, the reads report any damage themselves.
+                // Drop the filter and try again later. Reads then go to RocksDB, and report any damage themselves.
                 ScanOutcome::Failed => *stage = wait(bloom.bytes()),
-                // A filter without headroom would soon have to be built again.
+                // The new filter is nearly full and would soon have to be rebuilt, so restart the scan with a larger
+                // one.
                 _ if bloom.bytes() < *self.bytes.end() => *stage = self.scan_for(bloom.bytes()),
                 _ => *stage = wait(bloom.bytes().saturating_mul(RETRY_KEYS_PER_BYTE)),
             }
@@ -115,10 +119,11 @@ impl KeyFilter {
     }
 }
 
-/// The first scan begins when the written keys are worth the filter's memory.
+/// The first scan begins once one key has been written per this many bytes of the minimum filter size. With fewer
+/// writes, a filter isn't worth its memory.
 const BYTES_PER_FIRST_KEY: usize = 1_024;
 
-/// Keys that are scanned for each written key.
+/// How many existing keys are added to a new filter for each key that is written.
 const SCANNED_PER_KEY: usize = 4;
 
 /// After a scan has found too many keys, the next scan waits until this many keys per byte of the filter have been

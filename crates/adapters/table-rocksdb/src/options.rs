@@ -58,7 +58,7 @@ impl Options {
         rocksdb.set_paranoid_checks(true);
         rocksdb.set_write_buffer_size(self.memtable_bytes);
         rocksdb.set_max_write_buffer_number(2);
-        // Most puts look up an absent key, and a memtable without a filter would have to search its skip list.
+        // Give memtables a Bloom filter: most puts look up an absent key, which would otherwise search the skip list.
         rocksdb.set_memtable_prefix_bloom_ratio(0.02);
         rocksdb.set_memtable_whole_key_filtering(true);
         // Values are short and mostly digests: nothing to compress.
@@ -67,11 +67,11 @@ impl Options {
         rocksdb.set_max_log_file_size(TEXT_LOG_BYTES_MAX);
         rocksdb.set_max_compaction_bytes(COMPACTION_BYTES_MAX);
         rocksdb.set_max_open_files(self.open_files_max.try_into().unwrap_or(i32::MAX));
-        // Each shard of RocksDB's table cache holds at least one open file. The default of 64 shards could exceed the
-        // limit.
+        // Use only four shards for RocksDB's table cache. Each shard holds at least one open file, so the default of 64
+        // could exceed `open_files_max`.
         rocksdb.set_table_cache_num_shard_bits(2);
-        // In a table with new keys, compaction rewrites all files over time. Without new keys, this option rewrites
-        // files of an older format.
+        // Compact old files periodically, so that files in an older format are rewritten even if the table gets no new
+        // keys. With new keys, normal compaction rewrites all files over time.
         rocksdb.set_periodic_compaction_seconds(FILE_SECONDS_MAX);
         rocksdb.set_block_based_table_factory(&self.blocks());
         Ok(rocksdb)
@@ -83,7 +83,7 @@ impl Options {
         cache.set_num_shard_bits((self.cache_bytes / CACHE_SHARD_BYTES_MIN).clamp(1, CACHE_SHARDS_MAX).ilog2() as i32);
         let mut blocks = BlockBasedOptions::default();
         blocks.set_block_cache(&Cache::new_lru_cache_opts(&cache));
-        // Most puts look up an absent key.
+        // Use a Bloom filter with 10 bits per key, because most puts look up an absent key.
         blocks.set_bloom_filter(10.0, false);
         // Filters and indexes grow with the table, so count them against the cache. Divide them into pieces: a look-up
         // needs a single piece, which displaces little from the cache.
@@ -110,12 +110,12 @@ const CACHE_SHARD_BYTES_MIN: usize = 8 << 20;
 /// The maximum number of cache shards, as RocksDB would choose itself.
 const CACHE_SHARDS_MAX: usize = 64;
 
-/// 30 days.
+/// The age at which a file is rewritten by periodic compaction: 30 days.
 const FILE_SECONDS_MAX: u64 = 30 * 24 * 60 * 60;
 
 /// The size at which RocksDB starts a new info log file. Two files are kept.
 const TEXT_LOG_BYTES_MAX: usize = 4 << 20;
 
-/// A compaction writes its output before it removes its input, and on a full disk has only the block store's reserve.
-/// RocksDB takes the size as a target: a compaction of level 0 may exceed it.
+/// The target for the maximum size of one compaction; a compaction of level 0 may exceed it. A compaction writes its
+/// output before it removes its input, and on a full disk the only space for that is the block store's reserve.
 const COMPACTION_BYTES_MAX: u64 = 128 << 20;

@@ -42,10 +42,10 @@ pub enum MissingDatabasePolicy {
 
 struct RocksView<'a> {
     table: &'a RocksTable,
-    /// Points to the snapshot, and so must be dropped first.
+    /// Points to `snapshot`, so it must be dropped first.
     options: ReadOptions,
     snapshot: Snapshot<'a>,
-    /// Has every key of the snapshot.
+    /// A Bloom filter that contains every key of the snapshot, if one is available.
     bloom: Option<Arc<BloomFilter>>,
 }
 
@@ -75,7 +75,8 @@ impl RocksTable {
         &self.database
     }
 
-    /// Adds a [`KeyFilter`] of `bytes`. From now on, only this value may write to the table.
+    /// Adds a [`KeyFilter`] whose size stays within `bytes`. From now on, all writes to the table must go through the
+    /// returned handle.
     pub(crate) fn filtered(self, bytes: RangeInclusive<usize>) -> Self {
         Self { filter: Some(Arc::new(KeyFilter::new(bytes))), ..self }
     }
@@ -93,7 +94,7 @@ impl RocksTable {
         self.write_batch(rocksdb, changes.iter().filter_map(|(key, value)| value.and(Some(*key))))
     }
 
-    /// Writes a batch that sets `keys`.
+    /// Writes `batch`, and adds `keys`, the keys that it sets, to the key filter.
     fn write_batch<'a>(
         &self,
         batch: rocksdb::WriteBatch,
@@ -122,7 +123,8 @@ impl RocksTable {
         let mut options = ReadOptions::default();
         options.fill_cache(false);
         options.set_max_skippable_internal_keys(SKIPPED_KEYS_MAX);
-        // Only this thread's counters tell how many removed keys an iterator has skipped.
+        // Enable RocksDB's per-thread performance counters, the only way to learn how many tombstones an iterator has
+        // skipped.
         set_perf_stats(PerfStatsLevel::EnableCount);
         let counters = PerfContext::default();
         let skipped = || counters.metric(PerfMetric::InternalDeleteSkippedCount);
@@ -173,7 +175,7 @@ impl Table for RocksTable {
             match change {
                 Change::Set { key, value } => rocksdb.put(prefixed(self.prefix, key), value),
                 Change::Remove { key } => rocksdb.delete(prefixed(self.prefix, key)),
-                // RocksDB rejects a whole batch because of a range with its end before its start.
+                // Skip an empty or inverted range: an inverted one would make RocksDB reject the whole batch.
                 Change::RemoveRange { first, end } if first < end => {
                     rocksdb.delete_range(prefixed(self.prefix, first), prefixed(self.prefix, end));
                 }
@@ -242,7 +244,7 @@ impl View for RocksView<'_> {
         let rows = self.snapshot.iterator_opt(IteratorMode::From(&first, Direction::Forward), options);
         limit.collect(rows.map(|row| {
             let (key, value) = row.map_err(unread)?;
-            // The range starts and ends with the prefix, so all keys in the range have the prefix.
+            // Strip the table's prefix. Both bounds of the range start with it, so every key in the range does.
             let key = key.get(usize::from(self.table.prefix.is_some())..).unwrap_or_default();
             Ok((key.to_vec(), value.into_vec()))
         }))
@@ -268,13 +270,13 @@ fn prefixed(prefix: Option<u8>, key: &[u8]) -> SmallVec<u8, KEY_BYTES> {
     prefixed
 }
 
-/// The most removed keys that the filter's scan skips, both in a row and during one write. The scan has to step over
-/// removed keys until RocksDB has compacted them, and later writes wait for it. The limit isn't a time, or a busy
-/// machine would add keys faster than it scans them.
+/// Maximum number of tombstones that the key filter's scan skips, both consecutively and during one write. The scan has
+/// to step over tombstones until RocksDB has compacted them, and later writes wait for the scan. This isn't a time
+/// limit, because then a busy machine would add keys faster than it scans them.
 pub(crate) const SKIPPED_KEYS_MAX: u64 = 65_536;
 
-/// Keys up to this length need no allocation.
+/// Prefixed keys up to this many bytes are built on the stack, without an allocation.
 const KEY_BYTES: usize = 96;
 
-/// What RocksDB's batch adds to a short key and value, with the prefix.
+/// The overhead in bytes of one change with a short key and value in a RocksDB batch, including the table's prefix.
 const CHANGE_BYTES: usize = 5;

@@ -7,21 +7,21 @@ use blockraft_table::table::WriteError;
 
 /// The thread `table-write`, which exits when this value is dropped.
 ///
-/// One thread serves all runs: an allocator keeps freed memory per thread, so changing threads would each keep the
-/// memory of a memtable.
+/// One thread serves all runs: an allocator keeps freed memory per thread, so with a new thread for each run, every
+/// thread would retain a memtable's worth of memory.
 pub(crate) struct WriterThread {
-    // Dropped first, which ends the thread.
+    // Declared first so that it is dropped before the thread is joined: closing the channel makes the thread exit.
     requests: SyncSender<()>,
     results: Receiver<Result<(), WriteError>>,
     is_running: bool,
     _thread: JoinOnDrop,
 }
 
-/// Waits for the thread on drop, so that the job's table is closed afterwards.
+/// Joins the thread on drop, so that the thread has released its table by the time the drop returns.
 struct JoinOnDrop(Option<JoinHandle<()>>);
 
 impl WriterThread {
-    /// `None` if no thread can be started.
+    /// Spawns a thread that runs `job` on each request. Returns `None` if the thread can't be spawned.
     pub(crate) fn start(job: impl Fn() -> Result<(), WriteError> + Send + 'static) -> Option<Self> {
         let (requests, requested) = sync_channel(1);
         let (done, results) = sync_channel(1);
@@ -30,10 +30,10 @@ impl WriterThread {
         Some(Self { requests, results, is_running: false, _thread: JoinOnDrop(Some(thread)) })
     }
 
-    /// Begins a run. The caller has [waited](Self::wait) for the previous run.
+    /// Asks the thread to run the job once. The caller must have [waited](Self::wait) for the previous run.
     pub(crate) fn run(&mut self) {
         self.is_running = true;
-        // If the thread has exited, waiting for the result reports that.
+        // Ignore a send error: if the thread has exited, `wait` or `check` reports that.
         let _ = self.requests.send(());
     }
 
@@ -56,7 +56,7 @@ impl WriterThread {
 
 impl Drop for JoinOnDrop {
     fn drop(&mut self) {
-        // A panic of the job was reported as the result of its run.
+        // Ignore the join result: a panic in the job is reported by `wait` or `check`.
         let _ = self.0.take().map(JoinHandle::join);
     }
 }

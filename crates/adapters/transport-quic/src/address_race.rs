@@ -53,7 +53,8 @@ pub(crate) async fn race<T, E, F: Future<Output = Result<T, E>>>(
     }
 }
 
-/// Alternates between IPv6 and IPv4, beginning with the resolver's first choice, so that the limit starves neither.
+/// Alternates between IPv6 and IPv4, beginning with the resolver's first choice, so that truncating the list to
+/// `ADDRESSES_MAX` keeps addresses of both families.
 fn alternate_families(found: Vec<SocketAddr>) -> Vec<SocketAddr> {
     let prefers_ipv6 = found.first().is_some_and(SocketAddr::is_ipv6);
     let (preferred, other): (Vec<_>, Vec<_>) = found.into_iter().partition(|it| it.is_ipv6() == prefers_ipv6);
@@ -61,10 +62,10 @@ fn alternate_families(found: Vec<SocketAddr>) -> Vec<SocketAddr> {
     pairs.flatten().copied().take(ADDRESSES_MAX).collect()
 }
 
-/// The head start of each attempt, as RFC 8305 recommends.
+/// The delay before the next address is tried, as RFC 8305 recommends.
 const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 
-/// How many addresses of a name are tried.
+/// Maximum number of addresses that are tried for one host name.
 const ADDRESSES_MAX: usize = 32;
 
 #[cfg(test)]

@@ -36,7 +36,7 @@ impl PooledBuffer {
         self.bytes.extend_from_slice(bytes);
     }
 
-    /// The bytes, shared without a copy.
+    /// Converts the buffer to `Bytes` without copying.
     pub(crate) fn freeze(mut self) -> Bytes {
         if self.bytes.capacity() < REUSED_BYTES_MIN {
             std::mem::take(&mut self.bytes).into()
@@ -87,7 +87,7 @@ static IDLE: Mutex<IdleBuffers> = Mutex::new(IdleBuffers { by_capacity: BTreeMap
 /// Smaller buffers aren't reused, because the allocator has memory ready for them.
 const REUSED_BYTES_MIN: usize = 64 << 10;
 
-/// Limit of the bytes of idle buffers in the whole process.
+/// Maximum total capacity of the idle buffers in the process.
 const IDLE_BYTES_MAX: usize = 32 << 20;
 
 #[cfg(test)]

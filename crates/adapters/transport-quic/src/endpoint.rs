@@ -48,28 +48,29 @@ impl core::fmt::Debug for ResetKey {
     }
 }
 
-/// The purpose of a connection, which decides the windows.
+/// What a connection is used for, which determines its flow control windows and stream limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ConnectionPurpose {
-    /// Accepted, with unknown purpose: a single stream, for the Hello.
+    /// An incoming connection whose purpose isn't known yet. It may open a single stream, for the Hello.
     Unknown,
     Control,
     Bulk,
     Client,
 }
 
-/// An endpoint, and the signal for the release of its port.
+/// Binds a QUIC endpoint to `listen`. Also returns a signal that fires when the endpoint's port is released.
 pub(crate) fn endpoint(
     listen: SocketAddr,
     reset_key: &ResetKey,
     server: Option<ServerConfig>,
     limits: &QuicLimits,
 ) -> io::Result<(Endpoint, PortReleaseSignal)> {
-    // quinn's default has a random key. A restarted node must compute the same tokens, so the algorithm is fixed too.
+    // Derive stateless reset tokens from our key with a fixed algorithm, so that a restarted node computes the same
+    // tokens. By default, quinn uses a random key.
     let hmac_key = hmac::Key::new(hmac::HMAC_SHA256, &reset_key.0);
     let mut config = EndpointConfig::new(Arc::new(hmac_key));
-    // Connection ids carry a keyed checksum. With another key, a restarted node would ignore the ids of old connections
-    // as noise, and never respond with a reset.
+    // Derive the connection id key from the reset key too. Connection ids contain a keyed checksum, so with a different
+    // key a restarted node would ignore packets of old connections, and never respond with a reset.
     let [a, b, c, d, e, f, g, h, ..] = reset_key.0;
     let id_key = u64::from_be_bytes([a, b, c, d, e, f, g, h]);
     config.cid_generator(move || Box::new(HashedConnectionIdGenerator::from_key(id_key)));
@@ -79,10 +80,10 @@ pub(crate) fn endpoint(
     Ok((endpoint, released))
 }
 
-/// Moves a closed endpoint to a spare port, to free its own. QUIC keeps closed connections for three timeouts, which
-/// takes seconds after a handshake that got no response.
+/// Rebinds a closed endpoint to a spare port, to free its listening port at once. QUIC keeps closed connections for
+/// three timeout periods, which takes seconds after a handshake that got no response.
 pub(crate) fn leave_port(endpoint: &Endpoint) {
-    // quinn also keeps the previous socket.
+    // Rebind twice, because quinn keeps the previous socket open after a rebind.
     for _ in 0..2 {
         let _freed_later_otherwise = std::net::UdpSocket::bind("127.0.0.1:0").and_then(|spare| endpoint.rebind(spare));
     }
@@ -95,7 +96,7 @@ pub(crate) fn server_config(
     let mut config = ServerConfig::with_crypto(Arc::new(QuicServerConfig::try_from(tls)?));
     config
         .transport_config(transport_config(ConnectionPurpose::Unknown, limits))
-        // Clients change address with the network, and routers forget port mappings.
+        // Allow connection migration: clients switch networks, and NAT routers forget port mappings.
         .migration(true)
         .max_incoming(limits.handshakes_max)
         .incoming_buffer_size(64 << 10)
@@ -120,9 +121,11 @@ pub(crate) fn widen(connection: &quinn::Connection, purpose: ConnectionPurpose) 
     connection.set_max_concurrent_uni_streams(unidirectional_streams(purpose));
 }
 
-/// Congestion control is CUBIC: between nodes of a local network BBR gains nothing, and on a lossy path it starves
-/// beside other traffic. The initial window is ten datagrams of our largest size, more than RFC 9002 recommends.
-/// A window of two datagrams lets only one leave, and the receiver delays the acknowledgement of a single datagram.
+/// Builds quinn's transport configuration for a connection with the given purpose.
+///
+/// Congestion control is CUBIC: between nodes of a local network BBR gains nothing, and on a lossy path other traffic
+/// starves it. The initial congestion window is ten datagrams of our largest size, more than RFC 9002 recommends. With
+/// a window of two datagrams only one is sent, and the receiver delays the acknowledgement of a single datagram.
 fn transport_config(purpose: ConnectionPurpose, limits: &QuicLimits) -> Arc<TransportConfig> {
     let mut mtu = MtuDiscoveryConfig::default();
     mtu.upper_bound(MTU_BYTES_MAX);

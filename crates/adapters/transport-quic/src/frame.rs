@@ -30,7 +30,7 @@ pub(crate) enum StreamError {
     /// The sender reset the stream, with a code.
     #[error("the stream was reset with code {code}")]
     Reset {
-        /// The code.
+        /// The sender's error code.
         code: u64,
     },
 }
@@ -94,8 +94,8 @@ pub(crate) async fn read_counted(
     Ok(buffer.freeze())
 }
 
-/// Reads the end of a stream if it has arrived. For a stream that is dropped before its end, quinn sends STOP_SENDING,
-/// which costs a packet and its acknowledgement.
+/// Consumes the stream's end marker if it has already arrived. If a stream is dropped before its end was read, quinn
+/// sends STOP_SENDING, which costs a packet and its acknowledgement.
 pub(crate) fn read_end(receive: &mut RecvStream) {
     let _end_or_not_yet = receive.poll_read(&mut Context::from_waker(Waker::noop()), &mut [0]);
 }
@@ -121,7 +121,7 @@ impl From<ReadError> for StreamError {
     }
 }
 
-/// Two varints of 32 bits.
+/// Maximum size of an encoded preamble: two 32-bit varints.
 const PREAMBLE_BYTES_MAX: usize = 10;
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
 //! Admission of handshakes: a total limit, a limit per address, and slots reserved for members.
 //!
-//! A handshake costs memory and a signature while only the address of the other end is known. So a validated address
-//! gets at most its share. Members get a slot however many unknown peers dial: a member dials from its listening
-//! address, and is recognised by it.
+//! A handshake costs memory and a signature before the other end is authenticated, so each validated address may use
+//! only a limited number of slots. Members get a slot however many unknown peers dial: a member dials from its
+//! listening address, and is recognised by it.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 
 use crate::limits::QuicLimits;
 
-/// The handshakes under way.
+/// Counts and limits the handshakes in progress.
 #[derive(Debug)]
 pub(crate) struct HandshakeLimiter {
     limits: QuicLimits,
@@ -38,7 +38,7 @@ pub(crate) enum HandshakeDecision {
     Refuse,
 }
 
-/// Whether the dialler has proved that datagrams to its address arrive.
+/// Whether the dialler has proved that it can receive datagrams at its source address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AddressValidation {
     Claimed,
@@ -49,7 +49,8 @@ pub(crate) enum AddressValidation {
 #[derive(Debug)]
 pub(crate) struct HandshakePermit {
     state: Arc<Mutex<HandshakeCounts>>,
-    /// The address whose share is used. `None` for an unvalidated address, which may belong to another host.
+    /// The address whose per-address limit this handshake counts against. `None` for an unvalidated address, which may
+    /// be spoofed.
     address: Option<IpAddr>,
 }
 
@@ -68,7 +69,7 @@ impl HandshakeLimiter {
         self.state.lock().members.get(&node).is_some_and(|addresses| addresses.contains(&canonical(remote)))
     }
 
-    /// Decides about a connection from `remote`.
+    /// Decides whether to begin a handshake with `remote`, validate its address first, or refuse it.
     pub(crate) fn admit(&self, remote: SocketAddr, address: AddressValidation) -> HandshakeDecision {
         let QuicLimits { handshakes_max, handshakes_per_address_max, handshakes_of_members, .. } = self.limits;
         let remote = canonical(remote);

@@ -26,18 +26,18 @@ pub struct Hello {
     pub lane: ConnectionLane,
     /// A random number, the same for both connections of a dial, by which the accepting end pairs them.
     pub dial: u64,
-    /// The oldest version of the messages above the transport that the sender speaks.
+    /// The oldest version of the application protocol (the messages sent over this transport) that the sender supports.
     pub wire_version_min: u16,
-    /// The newest version.
+    /// The newest version of the application protocol that the sender supports.
     pub wire_version_max: u16,
 }
 
 /// A lane between two nodes, with its own connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum ConnectionLane {
-    /// Frames, on a single stream.
+    /// Carries frames, the transport's ordinary messages, on a single stream.
     Control,
-    /// Transfers, on a stream per transfer. The lane has its own connection, because unread streams use up a
+    /// Carries bulk transfers, each on its own stream. The lane has its own connection, because unread streams use up a
     /// connection's flow control window whatever their priority.
     Bulk,
 }
@@ -46,19 +46,19 @@ pub enum ConnectionLane {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum HelloError {
-    /// The first byte names an unknown version.
+    /// The version byte has an unknown value.
     #[error("the peer's handshake message has the unknown version {version}")]
     UnknownVersion {
-        /// The byte.
+        /// The version byte that was received.
         version: u8,
     },
-    /// The bytes are cut short, have trailing bytes, or hold no Hello.
+    /// The input is truncated, has trailing bytes, or is not a Hello.
     #[error("malformed hello")]
     Malformed,
 }
 
 impl Hello {
-    /// The Hello of `peer` in `cluster` for a connection.
+    /// Builds the Hello that `peer`, a node of `cluster`, sends on one connection.
     #[must_use]
     pub fn new(
         cluster: ClusterId,

@@ -7,9 +7,9 @@ use blockraft_transport::connections::ConnectionLimits;
 /// The limits of a transport; nodes run with [`QuicLimits::default`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct QuicLimits {
-    /// The queue sizes and in-flight limit per peer. Beyond them, frames are dropped and transfers wait.
+    /// The queue sizes and in-flight limit per peer. When they are reached, frames are dropped and transfers wait.
     pub connections: ConnectionLimits,
-    /// Received bytes of a peer's transfers, until the consumer takes them; 16 MiB by default.
+    /// Maximum bytes of one peer's bulk transfers that have been received but not yet consumed; 16 MiB by default.
     ///
     /// Later transfers wait for `bulk_timeout` and are then refused.
     pub bulk_unread_bytes_max: u32,
@@ -21,29 +21,29 @@ pub struct QuicLimits {
     ///
     /// Slower connections are closed.
     pub handshake_time_max: Duration,
-    /// Simultaneous handshakes; 256 by default.
+    /// Maximum number of simultaneous handshakes; 256 by default.
     ///
     /// Further handshakes are refused. Beyond a quarter of the limit, a new address must be validated first.
     pub handshakes_max: usize,
-    /// Simultaneous handshakes per address; 64 by default.
+    /// Maximum number of simultaneous handshakes per address; 64 by default.
     pub handshakes_per_address_max: usize,
-    /// Handshakes reserved for members, out of all handshakes; 64 by default.
+    /// How many of the `handshakes_max` slots are reserved for members; 64 by default.
     ///
     /// A member is recognised because it dials from its listening address.
     pub handshakes_of_members: usize,
     /// How long a connection may be silent before it counts as dead; 10 s by default.
     pub idle_time_max: Duration,
-    /// How often a silent connection is kept alive; 2 s by default.
+    /// The interval between keep-alive packets on an idle connection; 2 s by default.
     pub keep_alive_interval: Duration,
     /// The longest pause between two dials of one peer; 2 s by default, after a first pause of 50 ms.
     pub dial_pause_max: Duration,
-    /// Simultaneous client connections; 1,024 by default.
+    /// Maximum number of simultaneous client connections; 1,024 by default.
     ///
     /// Further connections are refused.
     pub client_connections_max: usize,
-    /// Simultaneous client connections per address; 64 by default.
+    /// Maximum number of simultaneous client connections per address; 64 by default.
     pub client_connections_per_address_max: usize,
-    /// Bytes of client requests in memory, from their arrival until the response; 64 MiB by default.
+    /// Maximum total bytes of client requests in memory, from their arrival until the response; 64 MiB by default.
     ///
     /// A client may use at most half of the limit, and later requests wait unread. While requests wait, a client that
     /// sends less than 16 KiB in a second has its requests refused as busy.
@@ -84,13 +84,13 @@ impl Default for QuicLimits {
     }
 }
 
-/// Simultaneous transfers from a peer, and simultaneous requests on a client connection.
+/// Maximum number of simultaneous transfers from a peer, and of simultaneous requests on a client connection.
 pub const STREAMS_MAX: u32 = 64;
 
 /// The flow control window of a stream on the bulk lane in bytes, at the dialling end.
 ///
-/// At the other end, a stream's window is as large as that of a control connection, but the window of its own
-/// connection still applies.
+/// At the accepting end, a stream's window is `CONTROL_WINDOW_BYTES` instead, but the bulk connection's total window
+/// still applies.
 pub const STREAM_WINDOW_BYTES: u32 = 2 << 20;
 
 /// The flow control window of a control connection in bytes: two of the largest frames.
@@ -110,11 +110,11 @@ pub const CLIENT_STREAM_WINDOW_BYTES: u32 = 3 << 20;
 /// The flow control window of a client's connection in bytes.
 pub const CLIENT_WINDOW_BYTES: u32 = 4 << 20;
 
-/// Bytes sent and not acknowledged, per connection.
+/// Maximum number of sent but unacknowledged bytes per connection.
 pub const SEND_WINDOW_BYTES: u64 = 10 << 20;
 
 /// The largest datagram that path MTU discovery tries, in bytes.
 ///
-/// quinn hands over ten datagrams at once, and Linux takes 65,507 bytes in one call. With 6,500 bytes, the CPU time per
-/// byte is a third of the time with quinn's default of 1,452.
+/// quinn sends up to ten datagrams in one system call, and Linux accepts at most 65,507 bytes per call. With 6,500
+/// bytes, the CPU time per byte is a third of the time with quinn's default of 1,452.
 pub const MTU_BYTES_MAX: u16 = 6_500;

@@ -20,10 +20,11 @@ pub fn listening_for(address: &PeerAddress) -> SocketAddr {
     address.as_str().parse().unwrap_or_else(|_| SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), port(address)))
 }
 
-/// The address to bind for a node that is [expected](listening_for) at `expected`, unless the user has `chosen` one.
+/// Returns the address to bind: `chosen` if the user configured one, otherwise `expected`, the node's [default
+/// address](listening_for).
 ///
-/// A chosen port 0 means the expected port, the only one that others know. An unspecified `expected` includes IPv6 if the
-/// machine has it.
+/// Port 0 in `chosen` stands for the port of `expected`, the only one that other nodes know. If `expected` is the
+/// wildcard address, the result covers IPv6 too where the machine supports it.
 #[must_use]
 pub fn address_to_bind(expected: SocketAddr, chosen: Option<SocketAddr>) -> SocketAddr {
     match chosen {

@@ -64,10 +64,10 @@ impl Quic {
         Ok(Self { secret: Salt::new(HKDF_SHA256, SALT).extract(secret), listen: None })
     }
 
-    /// Listens on `address`, as needed behind address translation; port 0 means the port of the member's address.
+    /// Listens on `address`, as needed behind NAT; port 0 means the port of the member's address.
     ///
-    /// By default a member listens on its own address, and with a host name other than `localhost` on all addresses of the
-    /// machine.
+    /// By default a member listens on its own address. If that is a host name other than `localhost`, it listens on all
+    /// addresses of the machine.
     #[must_use]
     pub const fn listen(mut self, address: SocketAddr) -> Self {
         self.listen = Some(address);
@@ -102,10 +102,11 @@ impl Quic {
             node,
             incarnation,
             boot,
-            // If all members had the same key, an unknown peer could get from one member the token that resets another
-            // member's connection.
+            // Derive a separate key for each member. With a shared key, an unauthenticated peer could obtain from one
+            // member the token that resets another member's connection.
             reset_key: ResetKey::from_bytes(self.derive(&[b"reset", &node.0.to_be_bytes()])),
-            // Every release offers only this version here. `RaftNode` exchanges its own over the connection.
+            // Every release offers only version 1 in the Hello. `RaftNode` exchanges its own protocol versions once
+            // connected.
             wire_versions: 1..=1,
             policy: binding.policy(),
             limits: QuicLimits::default(),
@@ -147,8 +148,9 @@ impl KeyType for SecretLength {
     }
 }
 
-/// HKDF-SHA-256, the salt and the labels are part of the protocol: members that differ in them don't connect.
+/// The HKDF salt for the cluster's secret. The salt, the labels and the choice of HKDF-SHA-256 are part of the
+/// protocol: members that differ in them can't connect.
 const SALT: &[u8] = b"blockraft shared secret 1";
 
-/// 128 bits in hexadecimal digits.
+/// Minimum length of the secret: enough for 128 bits written in hexadecimal.
 const SECRET_BYTES_MIN: usize = 32;

@@ -1,4 +1,4 @@
-//! A node's own reasons to refuse a peer with a good certificate.
+//! The identity policy, by which a node can refuse a peer despite a valid certificate.
 
 pub use blockraft_transport::policy::{AdmitAll, IdentityPolicy, IdentityRefusal};
 

@@ -1,4 +1,5 @@
-//! The provider of cryptography that the crate's features select. With both it is ring, as in quinn.
+//! The cryptography provider selected by the crate's features. If both features are enabled, `ring` is used, as in
+//! quinn.
 
 use std::sync::Arc;
 
@@ -15,10 +16,10 @@ use rustls::crypto::ring as library;
 #[cfg(not(any(feature = "ring", feature = "aws-lc-rs")))]
 compile_error!("blockraft-transport-quic needs one of its features `ring` and `aws-lc-rs`");
 
-/// rustls's default cipher suites, key exchanges and signature schemes.
+/// Returns the provider with rustls's default cipher suites, key exchanges and signature schemes.
 ///
-/// Keep their order: a client sends a key share for its first group, and a server that prefers another one asks for it,
-/// at the cost of a round trip.
+/// Keep their order: a client sends a key share for its first key exchange group, and if the server prefers another
+/// group, the handshake takes an extra round trip.
 #[cfg_attr(feature = "ring", expect(deprecated, reason = "ring has no post-quantum key exchange"))]
 pub(crate) fn provider() -> Arc<CryptoProvider> {
     Arc::new(library::default_provider())

@@ -1,4 +1,4 @@
-//! Reasons for closing a connection, with a number on the wire and a name in traces.
+//! Reasons for closing a connection, each with a code on the wire and a name for logs.
 
 use core::fmt;
 use std::collections::BTreeMap;
@@ -10,13 +10,14 @@ use quinn::{ApplicationClose, ConnectionError, TransportErrorCode, VarInt};
 
 /// The reason why a connection was closed.
 ///
-/// The numbers are part of the protocol and never change their meaning.
+/// The reasons' numeric codes are part of the protocol and never change their meaning.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum ConnectionCloseReason {
-    /// TLS failed: another authority, an expired certificate, no certificate, another cluster's name, another protocol.
+    /// The TLS handshake failed: the certificate is missing, has expired, or is from another authority or cluster, or
+    /// the protocol is wrong.
     Handshake,
-    /// A client's certificate on the peers' lane, or a node's on the clients'.
+    /// A client certificate was used on a peer connection, or a node certificate on a client connection.
     WrongRole,
     /// The Hello can't be decoded, is too large, or didn't come in time.
     MalformedHello,
@@ -26,29 +27,30 @@ pub enum ConnectionCloseReason {
     NoCommonVersion,
     /// The dialled address belongs to another node than expected.
     UnexpectedNode,
-    /// The node id is known with another incarnation.
+    /// The node id is already known with a different incarnation.
     OtherIncarnation,
-    /// The node id is known as removed.
+    /// The node was removed from the cluster.
     Removed,
     /// The peer claims this node's own id.
     Identity,
-    /// Both ends dialled at once, and the other connection stays. This is not an error.
+    /// Both ends dialled at once, and the other connection is kept. This is not an error.
     Settled,
     /// Another connection of the same node took over. This is not an error.
     Replaced,
-    /// The node stops, or gives up a dial. This is not an error.
+    /// The node is stopping, or has abandoned a dial. This is not an error.
     Closing,
     /// More connections than the limits allow.
     TooMany,
     /// Bytes on a stream that violate every version of the protocol.
     ProtocolViolation,
-    /// Another process takes part as the same node.
+    /// Another process is already running as the same node.
     Superseded,
     /// The key was revoked: only a certificate with a new key is accepted.
     LostKey,
-    /// The other end speaks only versions that are older than ours.
+    /// The other end supports only protocol versions that are older than ours.
     ///
-    /// A release that doesn't know a number shows the text of the close, so older ones show how to upgrade.
+    /// A release that doesn't know this code displays the close message instead, so older releases still show the
+    /// upgrade advice.
     TooOld,
 }
 
@@ -60,7 +62,7 @@ pub(crate) struct RefusalCounter {
 }
 
 impl ConnectionCloseReason {
-    /// All reasons with their numbers and names.
+    /// All reasons with their wire codes and names.
     const TABLE: [(Self, u32, &'static str); 17] = [
         (Self::Handshake, 1, "handshake"),
         (Self::WrongRole, 2, "wrong role"),
@@ -81,7 +83,7 @@ impl ConnectionCloseReason {
         (Self::TooOld, 17, "release too old"),
     ];
 
-    /// The number on the wire.
+    /// The reason's code on the wire.
     #[must_use]
     pub fn code(self) -> u32 {
         self.row().1
@@ -129,8 +131,9 @@ impl ConnectionCloseReason {
         }
     }
 
-    /// Why a connection ended before it was established. An end that timed out, or connected by another path, closes
-    /// the connection without a TLS reason: QUIC hides all other reasons until the handshake is over.
+    /// Classifies an error that ended a connection during the handshake. An end that timed out, or connected by another
+    /// path, closes the connection without a TLS alert, and QUIC hides its reason until the handshake is over. Such a
+    /// close counts as `Closing`.
     pub(crate) fn of_handshake(error: &ConnectionError) -> Self {
         match error {
             ConnectionError::ConnectionClosed(close) if close.error_code == TransportErrorCode::APPLICATION_ERROR => {
@@ -140,8 +143,9 @@ impl ConnectionCloseReason {
         }
     }
 
-    /// Why the Hellos of a connection weren't exchanged, or its other lane didn't arrive. A dialler that has connected
-    /// by another path closes one lane with a reason, and drops the other.
+    /// Classifies a connection whose Hello exchange didn't finish, or whose other lane didn't arrive. A dropped
+    /// connection counts as `Closing`, because a dialler that has connected by another path closes one lane with a
+    /// reason and just drops the other.
     pub(crate) fn of_greeting(close: Option<ConnectionError>) -> Self {
         match close {
             Some(ConnectionError::ApplicationClosed(close)) if close.error_code == DROPPED => Self::Closing,
@@ -179,7 +183,7 @@ impl RefusalCounter {
         Self { state: Mutex::new(state) }
     }
 
-    /// Counts and traces a refusal by the node.
+    /// Counts a connection that this node refused, and logs it unless the rate limit is reached.
     pub(crate) fn note(&self, refusal: ConnectionCloseReason, remote: std::net::SocketAddr, detail: &dyn fmt::Debug) {
         let mut state = self.state.lock();
         *state.counts.entry(refusal).or_default() += 1;
@@ -214,10 +218,10 @@ struct RefusalCounts {
 /// What to do about members whose releases are too far apart for a rolling upgrade.
 pub(crate) const UPGRADE_ADVICE: &str = "stop all members, and upgrade them together";
 
-/// The number with which quinn closes a connection that is dropped.
+/// The error code with which quinn closes a connection that is dropped.
 const DROPPED: VarInt = VarInt::from_u32(0);
 
-/// Traces of refusals per second; further refusals are only counted.
+/// Maximum number of refusals logged per second; further refusals are only counted.
 const TRACES_PER_SECOND_MAX: u32 = 10;
 
 #[cfg(test)]

@@ -17,7 +17,8 @@ use crate::subject::SubjectError;
 
 /// The fingerprint of a public key: SHA-256 of the key as it stands in certificates (SubjectPublicKeyInfo, DER).
 ///
-/// All certificates of one key have the same fingerprint, and a renewed certificate has another one.
+/// All certificates of one key have the same fingerprint, and a renewal changes the fingerprint because it creates a
+/// new key.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct KeyFingerprint([u8; 32]);
 
@@ -76,7 +77,7 @@ impl FromStr for KeyFingerprint {
     }
 }
 
-/// The refused keys, shared by all connections of a node.
+/// The set of revoked keys, shared by all connections of a node.
 #[derive(Clone, Debug)]
 pub(crate) struct RevokedKeys {
     keys: Arc<watch::Sender<BTreeSet<KeyFingerprint>>>,
@@ -87,7 +88,7 @@ impl RevokedKeys {
         Self { keys: Arc::new(watch::Sender::default()) }
     }
 
-    /// Replaces the list. Connections with a listed key end.
+    /// Replaces the set of revoked keys. Open connections that use one of them are closed.
     pub(crate) fn replace(&self, keys: BTreeSet<KeyFingerprint>) {
         self.keys.send_if_modified(|known| {
             let differs = *known != keys;
@@ -96,15 +97,15 @@ impl RevokedKeys {
         });
     }
 
-    /// Refuses a listed key.
+    /// Fails if `key` is revoked.
     pub(crate) fn check(&self, key: &KeyFingerprint) -> Result<(), ConnectionCloseReason> {
         if self.keys.borrow().contains(key) { Err(ConnectionCloseReason::LostKey) } else { Ok(()) }
     }
 
-    /// Resolves when the key is listed.
+    /// Resolves once `key` is revoked.
     pub(crate) async fn until_listed(&self, key: &KeyFingerprint) -> ConnectionCloseReason {
         let mut keys = self.keys.subscribe();
-        // `self` owns the sender, so waiting ends only with the key in the list.
+        // The wait can't fail, because `self` keeps the sender alive. It returns only once the key is revoked.
         let _listed = keys.wait_for(|keys| keys.contains(key)).await;
         ConnectionCloseReason::LostKey
     }

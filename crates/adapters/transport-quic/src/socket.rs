@@ -13,11 +13,11 @@ use tokio::sync::watch;
 
 use crate::limits::MTU_BYTES_MAX;
 
-/// A socket for quinn, shared by connections, their tasks and the endpoint's task. The last of them closes the socket
-/// when dropped, which is later than quinn reports.
+/// A UDP socket that signals when it is closed. quinn shares it between connections, their tasks and the endpoint's
+/// task. It closes when the last of them is dropped, which is later than quinn reports the endpoint as closed.
 #[derive(Debug)]
 pub(crate) struct SharedSocket {
-    // Fields are dropped in order of declaration: once the sender is gone, so is the socket.
+    // Declared before `_open`, so that the socket is closed before dropping that sender signals the close.
     inner: Arc<dyn AsyncUdpSocket>,
     _open: watch::Sender<()>,
 }
@@ -68,8 +68,8 @@ impl AsyncUdpSocket for SharedSocket {
         self.inner.max_transmit_segments()
     }
 
-    /// quinn multiplies this number by the largest datagram to size its buffers. The kernel joins no more datagrams
-    /// than fit into 64 KiB.
+    /// Limits the number of datagrams per receive call, which quinn multiplies by the largest datagram size to size its
+    /// buffers. The kernel never coalesces more datagrams than fit into 64 KiB.
     fn max_receive_segments(&self) -> usize {
         self.inner.max_receive_segments().min(u16::MAX.div_ceil(MTU_BYTES_MAX).into())
     }
@@ -79,7 +79,8 @@ impl AsyncUdpSocket for SharedSocket {
     }
 }
 
-/// A poller also keeps the inner socket open, so `inner` is dropped before `_socket`, which signals the close.
+/// A poller that keeps its `SharedSocket` alive. The inner poller also holds the socket open, so `inner` must be
+/// dropped before `_socket`, which signals the close.
 #[derive(Debug)]
 struct SharedPoller {
     inner: Pin<Box<dyn UdpPoller>>,
@@ -92,8 +93,8 @@ impl UdpPoller for SharedPoller {
     }
 }
 
-/// Binds a socket and asks for large buffers. The granted size is read back: a small receive buffer drops datagrams
-/// under load, which looks like congestion and halves the speed.
+/// Binds a socket and asks for large buffers. Logs a message if the kernel grants less: a small receive buffer drops
+/// datagrams under load, which looks like congestion and halves the speed.
 pub(crate) fn bind(listen: SocketAddr, buffer_bytes: usize) -> io::Result<UdpSocket> {
     let socket = Socket::new(Domain::for_address(listen), Type::DGRAM, Some(Protocol::UDP))?;
     if listen.is_ipv6() {
@@ -103,7 +104,7 @@ pub(crate) fn bind(listen: SocketAddr, buffer_bytes: usize) -> io::Result<UdpSoc
     set_largest(buffer_bytes, |bytes| socket.set_send_buffer_size(bytes))?;
     let granted = payload_bytes(socket.recv_buffer_size()?.min(socket.send_buffer_size()?));
     if granted < buffer_bytes {
-        // Linux's default limits are this low, and they hold for every socket.
+        // Log this once per process: Linux's default limits are below the requested size, and apply to every socket.
         static TOLD: Once = Once::new();
         let advice = if cfg!(target_os = "linux") {
             "for full speed under load, raise net.core.rmem_max and net.core.wmem_max"
@@ -116,7 +117,8 @@ pub(crate) fn bind(listen: SocketAddr, buffer_bytes: usize) -> io::Result<UdpSoc
     Ok(socket.into())
 }
 
-/// Halves a buffer size until it is accepted. Linux reduces a size above its limit, but macOS and BSD refuse it.
+/// Calls `set` with `bytes`, halving the buffer size until it is accepted. Linux clamps a size above its limit, but
+/// macOS and BSD refuse it.
 fn set_largest(mut bytes: usize, set: impl Fn(usize) -> io::Result<()>) -> io::Result<()> {
     loop {
         match set(bytes) {
@@ -131,7 +133,7 @@ const fn payload_bytes(said: usize) -> usize {
     if cfg!(target_os = "linux") { said / 2 } else { said }
 }
 
-/// Every system grants this much, so a refusal has another cause.
+/// The smallest buffer size to try. Every system grants this much, so a failure at this size has another cause.
 const BUFFER_BYTES_MIN: usize = 32 << 10;
 
 #[cfg(test)]

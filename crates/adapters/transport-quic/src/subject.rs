@@ -8,19 +8,20 @@ use rustls_pki_types::CertificateDer;
 use thiserror::Error;
 use webpki::EndEntityCert;
 
-/// The only name in a certificate of a cluster.
+/// The identity of a node or client, stored as the only name in its certificate.
 ///
-/// The form is `blockraft://<cluster>/node/<id>/<incarnation>` or `blockraft://<cluster>/client/<name>`. A role is part
-/// of the name: a client is refused on the peers' lane, and a node on the clients'.
+/// The form is `blockraft://<cluster>/node/<id>/<incarnation>` or `blockraft://<cluster>/client/<name>`. The name
+/// includes the role: a client certificate is refused on peer connections, and a node certificate on client
+/// connections.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Subject {
-    /// A member's data directory.
+    /// A member, tied to one data directory.
     Node {
         /// The member's cluster.
         cluster: ClusterId,
         /// The member's id.
         node: NodeId,
-        /// The data directory.
+        /// Identifies the member's data directory.
         incarnation: Incarnation,
     },
     /// A user of the cluster.
@@ -36,7 +37,7 @@ pub enum Subject {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ClientName(String);
 
-/// Why a certificate or a text names no [`Subject`].
+/// Why a certificate or a text doesn't contain a valid [`Subject`].
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum SubjectError {
@@ -55,9 +56,9 @@ pub enum SubjectError {
 }
 
 impl Subject {
-    /// Reads the name of a certificate.
+    /// Reads the subject from a certificate.
     ///
-    /// The name proves nothing by itself: the chain is verified elsewhere, before.
+    /// This doesn't verify the certificate: trust the result only if its chain has already been verified.
     ///
     /// # Errors
     ///

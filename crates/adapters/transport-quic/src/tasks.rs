@@ -25,7 +25,7 @@ impl TransportTasks {
         Some(running.tasks.spawn(task))
     }
 
-    /// Ends all tasks at the next await point, for good.
+    /// Aborts all tasks at their next await point, and prevents new ones from starting.
     pub(crate) fn end(&self) {
         let mut running = self.running.lock();
         running.ended = true;

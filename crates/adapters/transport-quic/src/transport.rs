@@ -60,7 +60,7 @@ pub struct QuicConfig {
     pub boot: BootNonce,
     /// The key for stateless resets, which must stay the same across restarts.
     pub reset_key: ResetKey,
-    /// The node's versions of the messages above the transport.
+    /// The versions of the application protocol (the messages sent over this transport) that the node supports.
     ///
     /// For the messages of `blockraft_node`, use `blockraft_node::WIRE_VERSIONS`.
     pub wire_versions: RangeInclusive<u16>,
@@ -95,9 +95,9 @@ pub enum BindError {
     Quic(#[from] quinn::crypto::rustls::NoInitialCipherSuite),
 }
 
-/// A transport that can't receive any more, although it was not closed.
+/// The transport's socket has failed: it can't receive any more, although it was not closed.
 ///
-/// The process should end: a restart binds the port anew.
+/// The process should exit; a restart binds the port again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("the UDP socket at {listen} has failed: nothing is received any more")]
 pub struct SocketFailedError {
@@ -108,8 +108,8 @@ pub struct SocketFailedError {
 /// [`Transport`] over QUIC.
 ///
 /// Dropping the transport ends its tasks and connections. [`close`](Transport::close) also waits until the peers have
-/// received the close, and then until the UDP port is free, for at most a second per wait. A client's request keeps the
-/// port while the response is being sent.
+/// received the close, and then until the UDP port is free, for at most a second per wait. The port stays in use while
+/// a response to a client is still being sent.
 #[derive(Debug)]
 pub struct QuicTransport {
     shared: Arc<SharedTransportState>,
@@ -203,9 +203,9 @@ impl QuicTransport {
         self.shared.local
     }
 
-    /// Resolves when the transport can't receive any more without having been closed.
+    /// Resolves if the socket fails, so that the transport can't receive any more although it wasn't closed.
     ///
-    /// Never resolves while the transport works, nor once it is gone. Cancel-safe.
+    /// Never resolves while the transport works, nor after it has been dropped. Cancel-safe.
     pub fn failed(&self) -> impl Future<Output = SocketFailedError> + Send + use<> {
         let mut is_deaf = self.shared.is_deaf.subscribe();
         let listen = self.shared.local;
@@ -230,11 +230,11 @@ impl QuicTransport {
 
     /// Resolves when every response that was sent has arrived, or its client has disconnected.
     ///
-    /// Closing the transport then loses no response. Callers need a timeout, since a client that died silently counts
-    /// until the connection's idle timeout. Cancel-safe.
+    /// Closing the transport then loses no response. Callers need a timeout, since the call waits for a client that
+    /// died silently until the connection's idle timeout. Cancel-safe.
     pub async fn responses_arrived(&self) {
         let under_way = &self.shared.admissions.under_way;
-        // `wait` returns only once the tracker is closed. A closed tracker still counts new responses.
+        // Close the tracker, because `wait` returns only for a closed one. A closed tracker still tracks new responses.
         under_way.close();
         under_way.wait().await;
     }
@@ -301,7 +301,7 @@ impl Transport for QuicTransport {
     }
 
     fn bulk_bytes_delivered(&self, peer: NodeId) -> u64 {
-        // QUIC continues to send only while earlier data arrives.
+        // Use the bytes sent minus the bytes lost as an estimate: QUIC keeps sending only while earlier data arrives.
         self.shared.connections.route(peer).map_or(0, |route| {
             let stats = route.bulk.connection.stats();
             stats.udp_tx.bytes.saturating_sub(stats.path.lost_bytes)
@@ -339,7 +339,8 @@ impl Transport for QuicTransport {
             shared.tasks.end();
             shared.pairing.close();
             if timeout(CLOSE_TIME_MAX, endpoint.wait_idle()).await.is_err() {
-                // The caller's runtime may end first, and would take the spare socket away from the endpoint's task.
+                // Register the spare socket with the endpoint's own runtime. The caller's runtime may shut down first,
+                // which would break the socket while the endpoint's task still uses it.
                 let _entered = shared.runtime.enter();
                 endpoint::leave_port(&endpoint);
             }
@@ -356,7 +357,7 @@ impl Drop for QuicTransport {
 
 struct SharedTransportState {
     identity: LocalIdentity,
-    /// `None` once closed.
+    /// The QUIC endpoint; `None` once the transport is closed.
     endpoint: Mutex<Option<quinn::Endpoint>>,
     /// The runtime of the endpoint's task.
     runtime: Handle,
@@ -373,7 +374,7 @@ struct SharedTransportState {
     dialers: Mutex<BTreeMap<NodeId, AbortHandle>>,
     failures: Mutex<BTreeMap<NodeId, ConnectFailure>>,
     tasks: TransportTasks,
-    /// Whether the endpoint has ended by itself.
+    /// Set when the socket has failed: the endpoint stopped accepting connections without being closed.
     is_deaf: watch::Sender<bool>,
     limits: QuicLimits,
     trust: TrustSource,
@@ -399,7 +400,7 @@ impl SharedTransportState {
                     let greeting = Arc::clone(&self);
                     self.tasks.spawn(async move { greeting.greet(incoming, permit).await });
                 }
-                // A retry fails only for an address already proven.
+                // Ignore the result: `retry` fails only for an address that is already validated.
                 HandshakeDecision::Prove => drop(incoming.retry()),
                 HandshakeDecision::Refuse => {
                     self.refusals.note(ConnectionCloseReason::TooMany, remote, &"handshakes");
@@ -411,15 +412,16 @@ impl SharedTransportState {
             tracing::error!(listen = %self.local, "socket_failed");
             self.is_deaf.send_replace(true);
             if self.trust == TrustSource::SharedSecret {
-                // The owner has only a `dyn Transport` and can't call `failed`, so closing the connections signals the
-                // failure.
+                // With a shared secret, the application has only a `dyn Transport` and can't call `failed`. Signal the
+                // failure by closing the connections instead.
                 self.connections.close();
                 self.bulks.close();
             }
         }
     }
 
-    /// Finishes a handshake begun by the other end, and hands the connection to its lane.
+    /// Completes the handshake of an incoming connection, and serves it as a peer or a client connection, depending on
+    /// its protocol.
     async fn greet(self: Arc<Self>, incoming: quinn::Incoming, permit: HandshakePermit) {
         let remote = incoming.remote_address();
         let connection = match timeout(self.limits.handshake_time_max, incoming.into_future()).await {
@@ -442,7 +444,8 @@ impl SharedTransportState {
         };
         if let Err(refusal) = greeted {
             refusal.close(&connection);
-            // An endpoint with the id 0 holds the address of a member, whose peers keep dialling. That is not an error.
+            // Don't report refusals under node id 0. Such an endpoint only reserves a member's address, so dials from
+            // that member's peers are expected.
             if self.identity.peer.node != NodeId(0) {
                 self.refusals.note(refusal, remote, &handshake::subject(&connection).ok());
             }
@@ -476,9 +479,11 @@ impl SharedTransportState {
         Ok(())
     }
 
-    /// Lets the policy refuse a process that dials from `remote` while another process of its node is connected and responds.
+    /// Guards against two processes running as the same node: if another process of `newcomer`'s node is connected and
+    /// still responds, the policy may refuse `newcomer`.
     ///
-    /// A process at the node's address, or at the connected process's address, replaces that process without a test.
+    /// If `remote` is the node's own address, or that of the connected process, `newcomer` replaces that process
+    /// without a liveness test.
     async fn refuse_copy(&self, newcomer: Peer, remote: SocketAddr) -> Result<(), ConnectionCloseReason> {
         let node = newcomer.node;
         if let Some((running, route)) = self.connections.connected(node).zip(self.connections.route(node))
@@ -490,8 +495,9 @@ impl SharedTransportState {
         {
             let policy = &self.identity.policy;
             let Err(reason) = policy.admit_beside(newcomer, running) else { return Ok(()) };
-            // At most one of the two processes may be told to exit. Their arrival order and addresses prove nothing,
-            // since other nodes may see different ones.
+            // Tell the newcomer to exit only if the policy also refuses it on its own, because at most one of the two
+            // processes may be told to exit. Arrival order and addresses prove nothing, since other nodes may see
+            // different ones.
             let is_proved = policy.admit(newcomer).is_err();
             return Err(if is_proved {
                 ConnectionCloseReason::of_identity(reason)
@@ -592,7 +598,8 @@ impl TlsConfigs {
         let client = tls::config::client(credentials, cluster, tls::config::PEER_ALPN)?;
         let mut server = tls::config::server(credentials, cluster)?;
         if trust == TrustSource::SharedSecret {
-            // A client is refused at its first message, before any signature.
+            // A transport with a shared secret serves no clients. Without their protocol, they are refused at their
+            // first message, before any signature is computed.
             server.alpn_protocols.retain(|protocol| protocol == tls::config::PEER_ALPN);
         }
         Ok(Self {

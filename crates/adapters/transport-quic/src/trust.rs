@@ -7,12 +7,13 @@ use quinn::{ConnectionError, TransportErrorCode};
 pub(crate) enum TrustSource {
     /// An authority has issued them to nodes and clients.
     Issued,
-    /// Each node derives the authority from a secret. There are no clients, and the owner sees only a `dyn Transport`.
+    /// Each node derives the authority from a shared secret. There are no clients, and the application sees only a
+    /// `dyn Transport`.
     SharedSecret,
 }
 
 impl TrustSource {
-    /// The warning for a handshake that failed, at either end, because the secrets differ.
+    /// Returns the warning to log if `error` shows that the two ends have different shared secrets.
     pub(crate) fn other_secret(self, error: &ConnectionError) -> Option<&'static str> {
         let differs = self == Self::SharedSecret && HandshakeFailure::of(error) == Some(HandshakeFailure::Untrusted);
         differs.then_some("the peer uses a different shared secret: give all members the same one")
@@ -50,5 +51,6 @@ impl HandshakeFailure {
 /// TLS's alert for a certificate that has expired or isn't valid yet.
 const CERTIFICATE_EXPIRED: u8 = 45;
 
-/// TLS's alerts for an unknown authority, and for a wrong signature, as of an authority with a known name and another key.
+/// The TLS alerts for an unknown CA and for a bad signature. The latter results from a CA with a known name but a
+/// different key.
 const UNTRUSTED: [u8; 2] = [48, 51];

@@ -1,4 +1,4 @@
-//! Bytes with the multihash that they were checked against.
+//! A block: bytes together with their verified multihash.
 
 use core::fmt;
 
@@ -9,7 +9,7 @@ use crate::cid::{Cid, CidTarget, Codec};
 use crate::hash::HashCode;
 use crate::multihash::Multihash;
 
-/// Bytes that hash to their multihash.
+/// A block's bytes together with their verified multihash.
 ///
 /// A block can't be constructed from bytes that don't match. A block may be empty. IPFS turns an empty file into the
 /// empty block, and clients and stores of IPFS expect to be able to keep it.
@@ -19,7 +19,8 @@ use crate::multihash::Multihash;
 pub struct Block {
     multihash: Multihash,
     bytes: Bytes,
-    /// Computed before the hash, so bytes that still match this checksum are the bytes that were hashed.
+    /// The CRC32C of `bytes`. It is computed before hashing, so bytes that still match it are the bytes that were
+    /// hashed.
     checksum: u32,
 }
 
@@ -39,7 +40,7 @@ pub enum BlockVerifyError {
 }
 
 impl Block {
-    /// Makes a block of `bytes`, named by their `hash`.
+    /// Hashes `bytes` with the function `hash`, and returns the resulting block.
     #[must_use]
     pub fn hash(hash: HashCode, bytes: impl Into<Bytes>) -> Self {
         let ChecksummedBytes { bytes, checksum } = ChecksummedBytes::of(bytes.into());
@@ -97,8 +98,8 @@ impl Block {
 
     /// Makes a block of `bytes` if they match `cid`.
     ///
-    /// Under an identity CID, the bytes become a block named by [`HashCode::Sha2_256`]. Whether to store such a block
-    /// at all is the caller's choice; Blockraft's own programs don't.
+    /// For an identity CID, the resulting block is hashed with [`HashCode::Sha2_256`]. Whether to store such a block at
+    /// all is the caller's choice; Blockraft's own programs don't.
     ///
     /// # Errors
     ///
@@ -189,7 +190,7 @@ mod tests {
         let copy = Bytes::copy_from_slice(b"right");
         let copied = block.with_copy(copy.clone()).unwrap();
         assert!(copied == block && copied.bytes().as_ptr() == copy.as_ptr());
-        // Other bytes with the same checksum, and bytes that changed in memory after the hash.
+        // Simulate a checksum collision, and bytes that changed in memory after hashing.
         let colliding = Block { checksum: other.checksum, ..block.clone() };
         let changed = Block { bytes: other.bytes.clone(), ..block.clone() };
         for block in [block, colliding, changed] {

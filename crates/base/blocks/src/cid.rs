@@ -15,7 +15,7 @@ use thiserror::Error;
 use crate::hash::{HashCode, UnsupportedHash};
 use crate::multihash::{self, Multihash, ParseMultihashError};
 
-/// A content identifier: a codec, and a block or the bytes themselves.
+/// A content identifier: a codec, and either a block's multihash or inline bytes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Cid {
     version: CidVersion,
@@ -32,12 +32,13 @@ pub enum CidVersion {
     V1,
 }
 
-/// The target of a [`Cid`].
+/// What a [`Cid`] refers to: a stored block or inline bytes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum CidTarget {
     /// A block, to be looked up in a store.
     Stored(Multihash),
-    /// The bytes themselves (identity "hash"), at most [`INLINE_BYTES_MAX`]: served directly, stored only for a pin.
+    /// The content of an identity CID, at most [`INLINE_BYTES_MAX`] bytes. It is served directly from the CID, and
+    /// stored as a block only when pinned.
     Inline(Bytes),
 }
 
@@ -57,7 +58,7 @@ pub enum ParseCidError {
     /// The text is in no known multibase.
     #[error("not a CID: neither a CIDv0 in base58btc nor a multibase text")]
     Text,
-    /// A number is cut off, too large, or not in its shortest form.
+    /// A varint is truncated, too large, or not in its shortest form.
     #[error("not a CID: bad varint")]
     Varint,
     /// A version other than 0 and 1.
@@ -69,10 +70,10 @@ pub enum ParseCidError {
     /// A CIDv0 inside a multibase prefix, which the specification forbids.
     #[error("a CIDv0 must be written in base58btc, without a multibase prefix")]
     PrefixedV0,
-    /// Inline bytes over the limit, or not as many as announced.
+    /// An identity CID's content exceeds the size limit, or doesn't have the declared length.
     #[error("an identity CID declares {bytes} bytes: it must hold exactly that many, and at most {INLINE_BYTES_MAX}")]
     Inline {
-        /// The length in bytes that was announced.
+        /// The declared length in bytes.
         bytes: u64,
     },
     /// The multihash isn't accepted.
@@ -119,7 +120,7 @@ impl Cid {
     ///
     /// # Errors
     ///
-    /// [`ParseCidError`], without allocating more than the inline bytes.
+    /// [`ParseCidError`]. Whatever the input, parsing allocates only for the content of an identity CID.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, ParseCidError> {
         if bytes.len() > CID_BYTES_MAX {
             return Err(ParseCidError::TooLong);

@@ -11,12 +11,13 @@ pub type StoreResult<T> = Result<T, Box<dyn Error + Send + Sync>>;
 
 /// Your block store on one machine, which `CidBlocks` replicates. Implement it with `async fn`.
 ///
-/// The key is either the whole CID or only its multihash, as in Kubo's stores. A member deletes no copy while any
-/// replicated CID has its multihash. The store needn't verify hashes, and a batch needn't be atomic. Reads and flushes
-/// may run concurrently with any other call.
+/// The key is either the whole CID or only its multihash, as in Kubo's stores. A member doesn't delete a block while
+/// any replicated CID has the same multihash. The store needn't verify hashes, and a batch needn't be atomic. Reads and
+/// flushes may run concurrently with any other call.
 #[doc(alias = "BlockStore")]
 pub trait CidStore: Send + Sync + 'static {
-    /// Whether a put checks a present copy itself, so that the member needn't look for one first.
+    /// Whether a put verifies an existing copy and replaces it if damaged, so that the member needn't check for a copy
+    /// first.
     #[doc(hidden)]
     const PUTS_REPLACE_DAMAGED_COPIES: bool = false;
 
@@ -29,9 +30,9 @@ pub trait CidStore: Send + Sync + 'static {
 
     /// Refuses a block that [`put_many`](Self::put_many) would reject, such as one above your store's size limit.
     ///
-    /// The member calls this before it proposes a put or an adoption. A refused put fails with the kind `Invalid`. The
-    /// result must depend only on the block, and be the same on all members. This runs in the caller's task, so it must
-    /// not block.
+    /// The member calls this before it proposes a put, or the adoption of a block that is already in the store. A
+    /// refused put fails with the kind `Invalid`. The result must depend only on the block, and be the same on all
+    /// members. This runs in the caller's task, so it must not block.
     ///
     /// # Errors
     /// Why the store doesn't accept the block. The caller of the put gets this text.
@@ -49,16 +50,19 @@ pub trait CidStore: Send + Sync + 'static {
     /// that thread.
     fn get(&self, cid: &Cid) -> impl Future<Output = StoreResult<Option<Bytes>>> + Send;
 
-    /// Whether a block is present. Called before each put, and in the background for all blocks after a durable start.
+    /// Whether a block is present. Called before each put, and in the background for all blocks when a member with a
+    /// durable store starts.
     fn has(&self, cid: &Cid) -> impl Future<Output = StoreResult<bool>> + Send;
 
     /// Deletes blocks, some of which may be absent. An error stops the member.
     fn delete_many(&self, cids: &[Cid]) -> impl Future<Output = StoreResult<()>> + Send;
 
-    /// Makes all earlier writes survive a power cut. Until then the log protects them, so they need no sync of their own.
+    /// Makes all earlier writes survive a power cut. Until then the Raft log protects them, so they need no sync of
+    /// their own.
     ///
-    /// That includes blocks that were in the store when it was opened, since a member that finds an intact copy fetches none. A
-    /// durable store is flushed before the log is compacted, and in the background after every 8 MiB or 8,192 blocks.
+    /// The flush must also cover blocks that were in the store when it was opened, since a member doesn't fetch a block
+    /// of which it finds an intact copy. A durable store is flushed before the log is compacted, and in the background
+    /// after every 8 MiB or 8,192 blocks.
     ///
     /// An error stops the member, and its restart puts the unflushed blocks again. Linux may still serve them from its cache
     /// although the disk lacks them. A store must therefore evict its files from the page cache when it is opened, even if
@@ -77,7 +81,7 @@ pub trait CidStore: Send + Sync + 'static {
         async { Ok(None) }
     }
 
-    /// Durably and atomically stores one line of text on the same volume as the blocks.
+    /// Durably and atomically stores an ownership label, one line of text, on the same volume as the blocks.
     ///
     /// With this label, a member refuses the store of another group, bootstraps no second group after the loss of its Raft
     /// directory, and notices a volume that was swapped or isn't mounted.
@@ -86,7 +90,8 @@ pub trait CidStore: Send + Sync + 'static {
         async { Ok(()) }
     }
 
-    /// Adds hash functions: returns the digest of `bytes`, or `None` if you don't know the multihash `code` either.
+    /// Override this to support more hash functions. Returns the digest of `bytes`, or `None` if you don't support the
+    /// multihash `code`.
     ///
     /// SHA2-256, SHA2-512, SHA3-256, BLAKE3, BLAKE2b-256 and the identity function are built in. Upgrade all members
     /// before you use a new function: a member that can't verify a committed block stops until it is upgraded.
@@ -96,7 +101,7 @@ pub trait CidStore: Send + Sync + 'static {
     }
 }
 
-/// Lets you keep a handle to the store.
+/// Forwards to the inner store, so that you can keep your own handle to a store that you pass to a member.
 impl<S: CidStore> CidStore for Arc<S> {
     const PUTS_REPLACE_DAMAGED_COPIES: bool = S::PUTS_REPLACE_DAMAGED_COPIES;
 

@@ -1,8 +1,8 @@
 //! Conversions to and from the types of the crates `cid` 0.11 and `multihash` 0.19.
 //!
-//! Those crates take any hash function and digest length, so a conversion from their types makes the checks of parsing.
-//! In the other direction only the size matters: `cid::Cid` holds every CID of a stored block, and identity CIDs of up
-//! to 64 bytes. `cid::CidGeneric<128>` holds every [`Cid`].
+//! Those crates accept any hash function and digest length, so a conversion from their types applies the same checks as
+//! parsing. In the other direction only the size matters: `cid::Cid` holds every CID of a stored block, and identity
+//! CIDs of up to 64 bytes. `cid::CidGeneric<128>` holds every [`Cid`].
 //!
 //! ```
 //! use blockraft_blocks::{Block, Cid, Codec, HashCode, Multihash};

@@ -57,7 +57,8 @@ pub fn first_kind(
     causes(error).filter_map(known).find(|kind| *kind != ErrorKind::Access).unwrap_or(ErrorKind::Failed)
 }
 
-/// An error and its causes. A shared [`Cause`] is replaced by the error in it, so that downcasts find that error.
+/// Iterates over an error and its chain of sources. A shared [`Cause`] is replaced by the error inside it, so that
+/// downcasts find that error.
 #[doc(hidden)]
 pub fn causes<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn Error + 'static)> {
     core::iter::successors(Some(error), |&error| error.source()).map(|mut error| {

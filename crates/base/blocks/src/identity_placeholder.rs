@@ -8,11 +8,11 @@ use crate::block::Block;
 use crate::cid::{Cid, CidTarget, Codec};
 use crate::hash::HashCode;
 
-/// The block and the marked codec for an identity CID.
+/// The block and codec that stand in for an identity CID as the root of a pin.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct IdentityCidPlaceholder {
-    /// The bytes inside the CID.
+    /// A block with the CID's inline bytes.
     pub block: Block,
     /// The codec of the CID, with the placeholder bit set.
     pub codec: Codec,
@@ -49,5 +49,6 @@ impl IdentityCidPlaceholder {
     }
 }
 
-/// The placeholder bit. It is part of the catalog's format and of the client protocol.
+/// The codec bit that marks a placeholder for an identity CID. It is part of the catalog's format and of the client
+/// protocol.
 const MARK: u64 = 1 << 63;

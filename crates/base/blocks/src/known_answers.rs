@@ -48,7 +48,7 @@ const ANSWERS: [(usize, u32, &str); 3] = [
     (5_000, 0x83f6_8e3a, "69dbee893909fa17d1be397e0c07691336fe42049c29d403467d3d4a1fc3b5a1"),
 ];
 
-/// Enough messages to fill all SIMD lanes of the widest vectors.
+/// The largest batch in the self-test: enough messages to fill all SIMD lanes of the widest vectors.
 const GROUP: usize = 16;
 
 #[cfg(test)]

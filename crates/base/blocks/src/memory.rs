@@ -144,7 +144,8 @@ impl MemoryContents {
         check_storable(block)?;
         let length = block.bytes().len() as u64;
         match self.blocks.entry(*block.multihash()) {
-            // Comparing with verified bytes finds any damage.
+            // The new block is verified, so a stored copy with equal bytes is intact. Any other copy is damaged, and is
+            // replaced below.
             Entry::Occupied(kept) if kept.get() == block.bytes() => Ok(PutOutcome::AlreadyPresent),
             Entry::Occupied(mut damaged) => {
                 self.bytes = self.bytes - damaged.get().len() as u64 + length;

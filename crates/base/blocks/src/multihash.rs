@@ -21,7 +21,8 @@ use crate::sha256;
 /// formats; both are validated when read.
 #[derive(Clone, Copy, Eq)]
 pub struct Multihash {
-    // No valid multihash is a prefix of another, so comparing the padded arrays compares the bytes.
+    // Padded with zeros. No valid multihash is a prefix of another, so comparing the padded arrays gives the same
+    // result as comparing the multihashes.
     bytes: [u8; MULTIHASH_BYTES_MAX],
     length: u8,
 }
@@ -30,7 +31,7 @@ pub struct Multihash {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ParseMultihashError {
-    /// A number in front of the digest is cut off, too large, or not in its shortest form.
+    /// The varint for the hash code or the digest length is truncated, too large, or not in its shortest form.
     #[error("not a multihash: bad varint")]
     Varint,
     /// The hash function isn't supported.
@@ -41,7 +42,7 @@ pub enum ParseMultihashError {
     DigestLength {
         /// The hash function.
         hash: HashCode,
-        /// The length in bytes, found or claimed.
+        /// The digest's actual or declared length in bytes.
         digest_bytes: u64,
     },
     /// The text isn't base58btc, or is too long to be a multihash.
@@ -91,7 +92,7 @@ impl Multihash {
         let mut bytes = [0; MULTIHASH_BYTES_MAX];
         let mut buffer = unsigned_varint::encode::u64_buffer();
         let code = unsigned_varint::encode::u64(hash.code(), &mut buffer);
-        // The array is large enough for the code and the digest of every hash function.
+        // The indexing below can't panic: the array is large enough for the code and the digest of every hash function.
         let (head, rest) = bytes.split_at_mut(code.len());
         head.copy_from_slice(code);
         rest[0] = digest.len() as u8;
@@ -154,8 +155,8 @@ impl Multihash {
 impl Hash for Multihash {
     #[inline]
     fn hash<H: Hasher>(&self, state: &mut H) {
-        // Neither padding nor length is needed, since no multihash is a prefix of another.
-        // Hashers take words more quickly than a slice of unknown length.
+        // Hash neither the padding nor the length, since no multihash is a prefix of another. Write the usual 34 bytes
+        // as integers, which hashers process faster than a slice of unknown length.
         match self.as_bytes().as_chunks() {
             ([first, second], &[third, fourth]) => {
                 state.write_u128(u128::from_ne_bytes(*first));
@@ -271,16 +272,17 @@ impl<'de> Visitor<'de> for MultihashVisitor {
 /// Reads a varint in its shortest form, of at most nine bytes as the multiformats specification requires. Also returns
 /// the remaining bytes.
 pub(crate) fn varint(bytes: &[u8]) -> Option<(u64, &[u8])> {
-    // `unsigned_varint` would also accept ten bytes, and drop the bits that don't fit into 64.
+    // Enforce the nine-byte limit: `unsigned_varint` would also accept ten bytes, and drop the bits that don't fit into
+    // 64.
     unsigned_varint::decode::u64(bytes).ok().filter(|(_, rest)| bytes.len() - rest.len() <= 9)
 }
 
 /// The longest accepted multihash in bytes: code and length of sha2-512, and its digest.
 pub const MULTIHASH_BYTES_MAX: usize = 66;
 
-/// Code and digest length of sha2-256, and the length of such a multihash.
+/// The prefix of a sha2-256 multihash: its hash code and digest length.
 const SHA2_256_HEAD: [u8; 2] = [0x12, 32];
 const SHA2_256_BYTES: usize = 34;
 
-/// More characters than 66 bytes ever need in base58.
+/// Maximum length of a multihash in text form; enough for 66 bytes in base58.
 const BASE58_CHARACTERS_MAX: usize = 92;

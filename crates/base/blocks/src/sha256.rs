@@ -1,6 +1,7 @@
 //! SHA-256, the hash of nearly all blocks, as fast as the processor allows.
 
-// On other architectures, the vectors are too short to gain from hashing several messages at once.
+// The SIMD code is for x86-64 only. On other architectures, the vectors are too short to gain from hashing several
+// messages at once.
 #[cfg(target_arch = "x86_64")]
 mod groups;
 #[cfg(target_arch = "x86_64")]

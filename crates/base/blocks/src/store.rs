@@ -12,7 +12,7 @@ use crate::limits::BlockTooLarge;
 use crate::multihash::Multihash;
 use crate::vouched::VouchedBlock;
 
-/// A store of blocks by multihash, on one machine.
+/// A local block store, keyed by multihash.
 ///
 /// # Who calls it
 ///
@@ -108,7 +108,7 @@ pub trait BlockStore: Send + Sync + fmt::Debug + 'static {
 
     /// Waits until all earlier writes are durable, and saves state that makes the next opening fast.
     ///
-    /// Never needed for durability.
+    /// Callers never need this for durability: a put or delete is already durable when it returns.
     ///
     /// # Errors
     ///
@@ -147,9 +147,10 @@ pub trait BlockStore: Send + Sync + fmt::Debug + 'static {
         self.put(block).await
     }
 
-    /// The interface for blocks that another machine hashed, if the store keeps checksums to recognize their bytes.
+    /// Returns the store's interface for blocks that another member has already hashed, if the store keeps a checksum
+    /// for each block.
     ///
-    /// With `None`, the receiver of a block hashes the block first.
+    /// With `None`, the receiver of a block must hash it before storing it.
     fn vouched(&self) -> Option<&dyn VouchedStore> {
         None
     }
@@ -207,8 +208,8 @@ pub trait BlockStore: Send + Sync + fmt::Debug + 'static {
 
 /// An extension of [`BlockStore`] for stores that keep a checksum beside each block: puts and reads that skip hashing.
 ///
-/// An implementation stores [`VouchedBlock::checksum`] as given, and never computes a new checksum from the bytes: a
-/// change in between would go unnoticed.
+/// An implementation stores [`VouchedBlock::checksum`] as given, and never computes a new checksum from the bytes:
+/// corruption since the original checksum was computed would go unnoticed.
 #[async_trait]
 pub trait VouchedStore: Send + Sync {
     /// As [`BlockStore::put_many`].
@@ -227,7 +228,8 @@ pub trait VouchedStore: Send + Sync {
 
     /// Reads a block and checks the stored checksum.
     ///
-    /// `None` without an intact copy; [`BlockStore::get`] then tells why.
+    /// Returns `None` if there is no intact copy; [`BlockStore::get`] then shows whether the block is absent or
+    /// damaged.
     ///
     /// # Errors
     ///
@@ -312,7 +314,7 @@ pub enum WriteError {
     /// Don't try again: a block is larger than any store accepts.
     #[error(transparent)]
     TooLarge(#[from] BlockTooLarge),
-    /// Don't try again: [vouched](crate::VouchedBlock) bytes don't hash to the multihash of their block.
+    /// Don't try again: the bytes of a block [hashed by another member](crate::VouchedBlock) don't match its multihash.
     #[error("the bytes don't match the block's hash")]
     Mismatch(#[from] BlockVerifyError),
     /// Stop using the store: a write or sync failed. The outcome of the call is unknown.

@@ -52,7 +52,7 @@ use crate::vouched::VouchedBlock;
 /// Opens the stores that the suite checks.
 #[async_trait]
 pub trait StoreFactory: Send + Sync {
-    /// The location of a store: a directory, or nothing at all.
+    /// Where a store keeps its data: a directory, or a placeholder for a store that needs none.
     type Place: Send + Sync;
 
     /// Creates a new, empty location.
@@ -110,7 +110,7 @@ pub type OpenFailure = Box<dyn StdError + Send + Sync>;
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{check}: {found}")]
 pub struct StoreContractViolation {
-    /// The claim that was checked.
+    /// The guarantee that was checked.
     pub check: &'static str,
     /// The observed behaviour.
     pub found: String,
@@ -151,7 +151,7 @@ pub async fn run<F: StoreFactory>(factory: &F) -> Result<(), StoreContractViolat
     Ok(())
 }
 
-/// The behaviour that broke a guarantee.
+/// A description of how the store violated a guarantee.
 struct CheckFailure(String);
 
 type CheckResult = Result<(), CheckFailure>;

@@ -37,9 +37,9 @@ pub struct ChecksumMismatch {
 }
 
 impl VouchedBlock {
-    /// Accepts `bytes` if they have `checksum`.
+    /// Accepts received `bytes` without hashing them, if they match `checksum`.
     ///
-    /// A trusted member has hashed them to `multihash`, after taking the checksum.
+    /// A trusted member must have computed that checksum, and then hashed the bytes to `multihash`.
     ///
     /// # Errors
     ///
@@ -91,7 +91,7 @@ impl VouchedBlock {
         }
     }
 
-    /// The block, hashed now unless this machine has hashed it before.
+    /// Converts to a `Block`, verifying the hash unless this machine has already done so.
     ///
     /// # Errors
     ///

@@ -1,7 +1,7 @@
-//! Dates, with or without a time of day.
+//! Parses and formats dates, with or without a time of day.
 //!
-//! These functions count from [`EPOCH`], since a [`jiff::Timestamp`] ends a day before `9999-12-31T23:59:59Z`, which
-//! other programs write for "never".
+//! Times are plain offsets from [`EPOCH`], since the range of [`jiff::Timestamp`] ends a day before
+//! `9999-12-31T23:59:59Z`, which other programs write for "never".
 
 use jiff::SignedDuration;
 use jiff::civil::DateTime;
@@ -13,8 +13,8 @@ use crate::value;
 
 /// Parses `2030-01-31`, `2030-01-31 12:00`, `2030-01-31 12:00:00 +0100` or RFC 3339.
 ///
-/// Returns the seconds since 1970, and the nanoseconds after them. A day alone means its start. Without an offset the
-/// time is UTC, so that a text means the same on every machine.
+/// Returns the seconds since 1970, and the nanoseconds after them. A date without a time means the start of that day.
+/// Without an offset the time is UTC, so that a text means the same on every machine.
 ///
 /// # Errors
 /// The text has another format, such as the ambiguous `01/02/2030`, or names a day that doesn't exist.
@@ -31,7 +31,8 @@ pub fn parse_rfc3339(text: &str) -> Option<i128> {
     nanoseconds(text, None)
 }
 
-/// Formats nanoseconds since 1970 in UTC. RFC 3339 has only the years 0 to 9999.
+/// Formats nanoseconds since 1970 as an RFC 3339 time in UTC. Returns `None` unless the year is 0 to 9999, the only
+/// years that RFC 3339 can express.
 #[must_use]
 pub fn rfc3339(nanoseconds: i128) -> Option<String> {
     let time = EPOCH.checked_add(SignedDuration::try_from_nanos_i128(nanoseconds)?).ok()?;
@@ -39,7 +40,8 @@ pub fn rfc3339(nanoseconds: i128) -> Option<String> {
 }
 
 fn nanoseconds(text: &str, default_offset: Option<Offset>) -> Option<i128> {
-    // `20300131` may be a count of seconds, and a zone such as `[Europe/Paris]` needs a database.
+    // Refuse a date without dashes, since `20300131` may be meant as a number of seconds. Also refuse a zone such as
+    // `[Europe/Paris]`, which needs a time zone database.
     let has_dashes = text.as_bytes().get(4) == Some(&b'-');
     let pieces = Pieces::parse(text).ok().filter(|pieces| has_dashes && pieces.time_zone_annotation().is_none())?;
     let offset = SignedDuration::from(pieces.to_numeric_offset().or(default_offset)?);

@@ -1,4 +1,4 @@
-//! Durations.
+//! Parses durations.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::value;
 pub fn parse(text: &str) -> Result<Duration, ParseError> {
     match value::clean(text) {
         "0" => Ok(Duration::ZERO),
-        // `1,500s` and `12:00:00` are ambiguous.
+        // Refuse commas and colons: `1,500s` and `12:00:00` are ambiguous.
         text if text.contains([',', ':']) => Err(FORM),
         text => {
             let span = SpanParser::new().parse_span(text).map_err(|_| FORM)?;
@@ -25,7 +25,8 @@ pub fn parse(text: &str) -> Result<Duration, ParseError> {
     }
 }
 
-/// Parses a duration for an option that counts in `unit`: with seconds, both `120` and `2m` give 120.
+/// Parses a duration as a number of `unit`s, which is also the unit of a bare number: with seconds, both `120` and `2m`
+/// give 120.
 ///
 /// # Errors
 /// As [`parse`], or the duration is no whole number of `unit`.

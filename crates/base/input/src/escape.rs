@@ -53,7 +53,8 @@ fn escape(letter: char) -> String {
     }
 }
 
-/// Unicode's controls, line separators and default ignorable code points, and some characters that are drawn blank.
+/// Whether `letter` is a control character, a line separator, a default ignorable code point, or one of some other
+/// characters that are drawn blank.
 fn is_hidden(letter: char) -> bool {
     matches!(
         u32::from(letter),
@@ -63,7 +64,8 @@ fn is_hidden(letter: char) -> bool {
     )
 }
 
-/// Whether a joiner or a variation selector shapes its neighbours.
+/// Whether the invisible `letter` is a joiner or variation selector that affects how its neighbours are drawn, and so
+/// must be kept.
 fn is_needed(before: char, letter: char, after: char) -> bool {
     match letter {
         '\u{200c}' | '\u{200d}' | '\u{180b}'..='\u{180f}' if joins(before) && joins(after) => true,

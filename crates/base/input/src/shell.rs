@@ -79,10 +79,11 @@ impl Display for ShellCommand {
     }
 }
 
-/// `value` as one shell word, with quotes only if it needs them. For an argument, use [`ShellCommand`].
+/// Formats `value` as one shell word, quoted only if necessary. For a command's arguments, use [`ShellCommand`]
+/// instead.
 pub fn word(value: impl Display) -> String {
     let text = value.to_string();
-    // zsh expands a leading `=`.
+    // A word that starts with `=` needs quotes, because zsh expands it.
     let is_plain = !text.is_empty()
         && !text.starts_with('=')
         && text.chars().all(|letter| letter.is_alphanumeric() || "._-/:@,+=".contains(letter));

@@ -16,11 +16,11 @@ pub fn parse(text: &str) -> Result<u64, ParseError> {
     let size = ParseOptions::default().short_units(UnitSystem::Iec).parse(text).map_err(|_| FORM)?;
     let has_prefix = text.contains(|letter: char| letter.is_alphabetic() && !matches!(letter, 'b' | 'B'));
     match size.as_u64() {
-        // `1.000` may mean a thousand.
+        // Refuse a decimal point without a unit prefix: in some locales, `1.000` means a thousand.
         _ if text.contains('.') && !has_prefix => Err(FORM),
         // Zero often means "off", so a nonzero size is never rounded down to zero.
         0 if text.contains(|digit| matches!(digit, '1'..='9')) => Err(FORM),
-        // The parsing library saturates instead of reporting an overflow.
+        // Detect an overflow: the parsing library saturates instead of reporting it.
         u64::MAX if text.parse::<u64>().is_err() => {
             Err(ParseError("the size is too large for a 64-bit number of bytes"))
         }

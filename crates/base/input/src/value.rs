@@ -7,11 +7,12 @@ use crate::error::ParseError;
 
 /// Drops white space and byte order marks at both ends, and one pair of quotes around the whole.
 ///
-/// The result must never change: members derive their keys from a cleaned secret, and clean stored cluster settings.
+/// This function's behaviour must never change: members derive their keys from a cleaned secret, and also apply it to
+/// stored cluster settings.
 #[must_use]
 pub fn clean(text: &str) -> &str {
     let text = trim(text);
-    // `"a","b"` isn't in quotes as a whole.
+    // Keep the quotes if the closing quote also occurs inside: `"a","b"` is not one quoted value.
     let inside = |(open, close)| text.strip_prefix(open)?.strip_suffix(close).filter(|inner| !inner.contains(close));
     QUOTES.into_iter().find_map(inside).map_or(text, trim)
 }
@@ -28,12 +29,12 @@ pub fn flag(text: &str) -> Result<bool, ParseError> {
     }
 }
 
-/// The [`clean`] items between commas or line ends, without empty ones.
+/// Splits `text` at commas and line breaks, applies [`clean`] to each item, and skips empty items.
 pub fn list(text: &str) -> impl Iterator<Item = &str> {
     clean(text).split([',', '\r', '\n']).map(clean).filter(|item| !item.is_empty())
 }
 
-/// The [`clean`] form of a path.
+/// Applies [`clean`] to a path, and checks it for common mistakes.
 ///
 /// # Errors
 /// The path is empty, has several lines or an unmatched quote, or begins with a `~` that no shell has replaced.

@@ -5,14 +5,16 @@ use blockraft_types::LogIndex;
 use crate::batch::LogWriteBatch;
 use crate::state::{Anchor, InvalidLogChange, LogState};
 
-/// The state of a group's log after the admitted batches are written.
+/// Validates a group's batches, and computes the state that its log will have once they are written.
 ///
-/// A store creates this from the group's current state, admits the batches in order, writes them, and only then keeps
-/// [`into_state`](Self::into_state). If the store doesn't get that far, it drops this value, and the log is unchanged.
+/// A store creates this from the group's current state, passes the batches to `admit` in order, writes them, and only
+/// then adopts the result of [`into_state`](Self::into_state). If the store fails earlier, it drops this value, and the
+/// log is unchanged.
 #[derive(Debug)]
 pub struct BatchValidator {
     state: LogState,
-    /// The entries admitted and not truncated again, in order: the store can't look them up yet.
+    /// The positions and chain hashes of the entries validated so far and not truncated since, in order. They aren't
+    /// written yet, so the store can't look them up.
     fresh: Vec<Anchor>,
     truncated_from: Option<LogIndex>,
 }
@@ -24,14 +26,14 @@ impl BatchValidator {
         Self { state, fresh: Vec::new(), truncated_from: None }
     }
 
-    /// Admits the next batch.
+    /// Validates the next batch, and applies it to the pending state.
     ///
-    /// `stored` looks up a written entry (or the anchor) by index, and is called at most once.
+    /// `stored` looks up an already written entry (or the log's anchor) by index, and is called at most once.
     ///
     /// # Errors
     ///
-    /// The outer error is that of `stored`; the inner error says that the batch doesn't fit. After an error, `self` is
-    /// partly updated and must be dropped.
+    /// The outer error comes from `stored`; the inner error means that the batch is not a valid change to the log.
+    /// After an error, `self` is partly updated and must be dropped.
     pub fn admit<E>(
         &mut self,
         batch: &LogWriteBatch,
@@ -66,19 +68,19 @@ impl BatchValidator {
         Ok(())
     }
 
-    /// The lowest index from which an admitted batch drops entries, if any does.
+    /// The lowest index from which a validated batch truncates the log, if any batch does.
     #[must_use]
     pub const fn truncated_from(&self) -> Option<LogIndex> {
         self.truncated_from
     }
 
-    /// The state with all admitted batches.
+    /// The log's state after all batches validated so far.
     #[must_use]
     pub const fn state(&self) -> &LogState {
         &self.state
     }
 
-    /// The state with all admitted batches, to be kept once they are durable.
+    /// Returns the log's state after all validated batches, for the store to adopt once they are durable.
     #[must_use]
     pub fn into_state(self) -> LogState {
         self.state

@@ -11,8 +11,8 @@ pub struct LogWriteBatch {
     pub ticket: PersistTicket,
     /// The new hard state, if changed.
     pub hard_state: Option<HardState>,
-    /// Entries from this index on are dropped before `entries` are appended. Beyond the end of the log, no entry is
-    /// dropped.
+    /// Entries from this index on are dropped before `entries` are appended. An index beyond the end of the log drops
+    /// nothing.
     pub truncate_from: Option<LogIndex>,
     /// Entries that follow the end of the log (after the truncation) without a gap.
     pub entries: Vec<Entry>,

@@ -5,7 +5,8 @@ use core::error::Error;
 /// The source of a log error, with a type chosen by the store.
 pub type Cause = Box<dyn Error + Send + Sync + 'static>;
 
-/// Marks a cause as damaged or lost stored data, which no retry restores. Its text and source are those of the cause.
+/// Wraps an error to indicate that stored data is damaged or lost, so that retrying won't help. Its message and source
+/// are those of the wrapped error.
 ///
 /// A member that fails with a `DataDamageError` among its causes reports that it must be replaced. So when your own log engine
 /// fails to open, include one in the error if the log is corrupt, but not if it is locked, full or of a newer format.
@@ -14,7 +15,7 @@ pub type Cause = Box<dyn Error + Send + Sync + 'static>;
 pub struct DataDamageError(Cause);
 
 impl DataDamageError {
-    /// Marks `cause`.
+    /// Wraps `cause` to mark it as data damage.
     pub fn new(cause: impl Into<Cause>) -> Self {
         Self(cause.into())
     }

@@ -34,16 +34,17 @@ pub struct LogFaults {
 /// A failing write, and the part of the write that reaches the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct FailingWrite {
-    /// Counted from 1 since the log was wrapped: persists, compactions, resets and new groups alike.
+    /// Which write fails, counted from 1 since the log was wrapped. Persists, compactions, resets and group creations
+    /// all count as writes.
     pub nth: u64,
-    /// The part that reached the disk although the call failed. The caller can't know.
+    /// How much of the write reaches the disk although the call fails. The log's caller can't tell.
     pub reached: PersistedWritePart,
 }
 
 /// The part of a failed write that reached the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum PersistedWritePart {
-    /// No part.
+    /// None of the write reached the disk.
     Nothing,
     /// The whole write: only the acknowledgement is missing.
     Everything,

@@ -32,8 +32,8 @@ pub enum SyncBehavior {
     /// Synced data survives a power cut.
     #[default]
     Honoured,
-    /// The disk confirms syncs, but at the next power cut forgets all writes since this setting was made. A negative
-    /// control: a test that passes on such a disk detects nothing.
+    /// The disk confirms syncs, but at the next power cut forgets all writes since this setting was made. Use it as a
+    /// negative control: a durability test that passes on such a disk is ineffective.
     Swallowed,
 }
 
@@ -339,7 +339,7 @@ impl GroupLog {
         usize::try_from(before).map_or(self.entries.len(), |before| before.min(self.entries.len()))
     }
 
-    /// The anchor, or the entry at `index`, which must exist.
+    /// Returns the position and chain hash at `index`, which must be that of the log's anchor or of a stored entry.
     fn anchor_at(&self, index: LogIndex) -> Anchor {
         if index == self.state.anchor.position.index {
             return self.state.anchor;

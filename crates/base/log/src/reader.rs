@@ -10,7 +10,7 @@ use crate::cause::Cause;
 /// Reads entries of the log concurrently with the writer.
 ///
 /// Any thread may call a reader, at any time. A batch is visible at the latest when its
-/// [`persist`](crate::LogStore::persist) call has returned; until then only the owner's cache is sure to have the
+/// [`persist`](crate::LogStore::persist) call has returned; until then only the writer's own cache is sure to have the
 /// entries. Every call sees the log at a single moment: never half of a batch, never a mixture of before and after a
 /// truncation.
 ///
@@ -68,7 +68,7 @@ pub enum ReadError {
         /// The error of the store.
         source: Cause,
     },
-    /// A write failed earlier: the process may see other data than the disk holds.
+    /// An earlier write failed, so reads are refused: the page cache may differ from the disk.
     #[error("an earlier write failed, so nothing more is read from this log")]
     Poisoned,
 }

@@ -3,7 +3,7 @@
 use rand_xoshiro::SplitMix64;
 use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
-/// A stream of numbers that depends only on the seed, on every machine and for ever.
+/// A pseudo-random number generator whose output depends only on the seed, on every machine and in every release.
 #[derive(Debug)]
 pub(crate) struct SeededRng(SplitMix64);
 
@@ -16,7 +16,7 @@ impl SeededRng {
         self.0.next_u64()
     }
 
-    /// A number below the given limit, which must not be zero. The modulo bias doesn't matter here.
+    /// Returns a random number below `bound`, which must not be zero. The modulo bias doesn't matter here.
     pub(crate) fn below(&mut self, bound: u64) -> u64 {
         self.next() % bound
     }

@@ -9,7 +9,7 @@ use thiserror::Error;
 /// A position in a log together with the chain digest there: enough to verify the following entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Anchor {
-    /// Term and index.
+    /// The term and index of the entry.
     pub position: Position,
     /// The chain digest over all entries up to and including `position`.
     pub chain: ChainDigest,
@@ -17,27 +17,28 @@ pub struct Anchor {
 
 /// One group's log as [`LogStore::load`](crate::LogStore::load) finds it.
 ///
-/// Invariants: `anchor.position.index <= last.position.index`; `terms` and `memberships` name only indexes in
-/// `anchor.position.index + 1 ..= last.position.index`, in rising order; terms never decrease along the log.
+/// Invariants: `anchor.position.index <= last.position.index`; `terms` and `memberships` contain only indexes in
+/// `anchor.position.index + 1 ..= last.position.index`, in ascending order; terms never decrease along the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogState {
     /// The newest durable hard state.
     pub hard_state: HardState,
-    /// The position before the first remaining entry, up to which the log is compacted.
+    /// The position just before the first remaining entry. All entries up to and including it were removed by
+    /// compaction.
     pub anchor: Anchor,
-    /// The last entry, or the anchor if no entry remains.
+    /// The position and chain digest of the last entry; equal to `anchor` if no entry remains.
     pub last: Anchor,
     /// The first position of each term among the remaining entries.
     pub terms: Vec<Position>,
-    /// The configurations among the remaining entries. The log doesn't know the configuration that is active at the
-    /// anchor: after bootstrap it is in the data directory, afterwards in the state machine's snapshot.
+    /// The membership configurations in the remaining entries. The log doesn't record the configuration that is active
+    /// at the anchor: the initial one is stored in the data directory, and later ones in the state machine's snapshot.
     pub memberships: Vec<(Position, Membership)>,
-    /// The durable entries that were lost from the end of the log, if the log hasn't recovered them yet. This is kept
-    /// across restarts until it has.
+    /// Set if durable entries were lost from the end of the log. It stays set across restarts until the log has
+    /// recovered from the loss.
     pub lost_tail: Option<LostLogTail>,
 }
 
-/// A change that doesn't fit the log.
+/// The error for a change that would make the log invalid.
 ///
 /// The caller has a bug; the log is unchanged.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -51,7 +52,7 @@ pub enum InvalidLogChange {
         /// The new hard state.
         next: HardState,
     },
-    /// The truncation reaches into compacted entries, which are committed.
+    /// The truncation would remove entries that are already compacted, and therefore committed.
     #[error("can't truncate the log from entry {from}: it is already compacted up to {anchor}")]
     TruncatesCompacted {
         /// The first index to drop.
@@ -75,7 +76,7 @@ pub enum InvalidLogChange {
         /// The last entry of the log.
         last: Position,
     },
-    /// The entry's body doesn't match the head.
+    /// The entry's body doesn't match the size or the digest in the entry's metadata.
     #[error("the body of entry {position} doesn't match the entry header")]
     ForeignBody {
         /// The position of the rejected entry.
@@ -84,7 +85,7 @@ pub enum InvalidLogChange {
 }
 
 impl LogState {
-    /// A log without entries that begins after `anchor`.
+    /// Creates the state of an empty log whose first entry will follow `anchor`.
     #[must_use]
     pub const fn empty(hard_state: HardState, anchor: Anchor) -> Self {
         Self { hard_state, anchor, last: anchor, terms: Vec::new(), memberships: Vec::new(), lost_tail: None }
@@ -96,7 +97,8 @@ impl LogState {
         self.anchor.position.index < index && index <= self.last.position.index
     }
 
-    /// The term of the entry at `index`, or of the anchor; `None` for compacted and for future entries.
+    /// Returns the term of the entry at `index`, which may be the anchor's index; `None` if `index` is before the
+    /// anchor or after the last entry.
     #[must_use]
     pub fn term_at(&self, index: LogIndex) -> Option<Term> {
         if index == self.anchor.position.index {
@@ -109,13 +111,14 @@ impl LogState {
         self.terms.get(after.checked_sub(1)?).map(|first| first.term)
     }
 
-    /// Drops all entries and begins after `anchor`.
+    /// Drops all entries, so that the next appended entry follows `anchor`.
     pub fn reset(&mut self, anchor: Anchor) {
         *self = Self { lost_tail: self.lost_tail, ..Self::empty(self.hard_state, anchor) };
         self.make_good(anchor.position.term);
     }
 
-    /// Records that durable entries up to `index`, at least, are lost, but not the hard state.
+    /// Records that the disk lost durable entries from the end of the log, which reached at least `index`. The hard
+    /// state must have survived.
     pub fn lose_tail(&mut self, index: LogIndex) {
         let before = self.lost_tail.map_or(LogIndex::ZERO, |lost| lost.index);
         self.lost_tail = Some(LostLogTail { term: self.hard_state.term, index: index.max(before) });
@@ -141,7 +144,8 @@ impl LogState {
         Ok(())
     }
 
-    /// The index of the last entry (or anchor) after a truncation from `from`, or `None` if no entry would be dropped.
+    /// Returns the index of the last entry (or anchor) that would remain if all entries from `from` on were dropped, or
+    /// `None` if no entry would be dropped.
     ///
     /// The store looks up the chain digest at the index and calls [`truncate`](Self::truncate).
     ///

@@ -22,12 +22,14 @@ use crate::state::{Anchor, InvalidLogChange, LogState};
 ///
 /// # What an implementation must never do
 ///
-/// 1. Redeem a ticket before the batch, and all earlier batches, would survive a power cut.
-/// 2. Make part of a batch visible: hard state, truncation and entries of a batch come back together or not at all.
+/// 1. Redeem a batch's ticket, which reports the batch as durable, before the batch, and all earlier batches, would
+///    survive a power cut.
+/// 2. Make part of a batch visible: hard state, truncation and entries of a batch survive a crash together or not at
+///    all.
 /// 3. Continue after a failed write or sync. The failure is final: a repeated sync can succeed without having written
 ///    anything. Every later call of any kind returns `Poisoned`, and only a new process may open the log again.
 /// 4. Mistake damage for the end of the log, or return an entry that fails verification.
-/// 5. Accept a change that doesn't fit ([`InvalidLogChange`]): let [`LogState`] check first.
+/// 5. Accept an invalid change ([`InvalidLogChange`]): let [`LogState`] check first.
 /// 6. Treat a log as complete when the store can detect that entries at its end were lost. If term and vote are intact,
 ///    report the loss in [`LogState::lost_tail`], after every restart, until the log has recovered from the loss;
 ///    otherwise refuse to open the log.
@@ -61,7 +63,7 @@ pub trait LogStore: fmt::Debug + Send + 'static {
     ///
     /// # Errors
     ///
-    /// See [`PersistError`]. A failed call redeems no ticket and returns no receipt for any of the batches.
+    /// See [`PersistError`]. A failed call returns no receipts, so none of the batches may be treated as durable.
     fn persist(&mut self, batches: Vec<LogWriteBatch>) -> Result<Vec<PersistReceipt>, PersistError>;
 
     /// Drops the entries up to and including `through` and returns the new anchor.
@@ -83,7 +85,7 @@ pub trait LogStore: fmt::Debug + Send + 'static {
     /// See [`ResetError`].
     fn reset(&mut self, group: GroupId, anchor: Anchor) -> Result<(), ResetError>;
 
-    /// A handle for reading entries, to be cloned and sent wherever entries are read.
+    /// Returns a handle for reading entries, which can be cloned and sent to other threads.
     fn reader(&self) -> Arc<dyn LogReader>;
 
     /// The store's write counters since it was opened.
@@ -93,9 +95,9 @@ pub trait LogStore: fmt::Debug + Send + 'static {
 /// Counts a store's writes since it was opened, for metrics.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WriteTotals {
-    /// How often the store waited for the device.
+    /// The number of syncs to the storage device.
     pub syncs: u64,
-    /// How many bytes the store handed over for writing.
+    /// The number of bytes that the store has submitted for writing.
     pub bytes_written: u64,
 }
 
@@ -117,7 +119,7 @@ pub enum CreateGroupError {
         /// The error of the store.
         source: Cause,
     },
-    /// An earlier write failed.
+    /// The store refuses all calls because an earlier write failed.
     #[error("an earlier write failed, so the store takes no more writes")]
     Poisoned,
 }
@@ -126,7 +128,7 @@ pub enum CreateGroupError {
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum LoadError {
-    /// Part of the log is missing, or isn't as written.
+    /// Part of the log is missing or corrupted.
     #[error("the log of group {group} is damaged at {index}: {what}")]
     Damaged {
         /// The group.
@@ -136,7 +138,7 @@ pub enum LoadError {
         /// The kind of damage.
         what: &'static str,
     },
-    /// The device or the database couldn't read.
+    /// Reading from the device or the database failed.
     #[error("the log of group {group} can't be read")]
     Failed {
         /// The group.
@@ -144,7 +146,7 @@ pub enum LoadError {
         /// The error of the store.
         source: Cause,
     },
-    /// An earlier write failed.
+    /// The store refuses all calls because an earlier write failed.
     #[error("an earlier write failed, so nothing more is read from this log")]
     Poisoned,
 }
@@ -159,12 +161,12 @@ pub enum PersistError {
         /// The group.
         group: GroupId,
     },
-    /// A batch doesn't fit the group's log. No batch was written.
+    /// A batch would make the group's log invalid. No batch was written.
     #[error("a batch is inconsistent with the log of group {group}")]
     Misfit {
         /// The group.
         group: GroupId,
-        /// The reason.
+        /// Why the batch is invalid.
         source: InvalidLogChange,
     },
     /// The write or the sync failed permanently: the store is poisoned now. Whether the batches survive a restart is
@@ -194,7 +196,7 @@ pub enum CompactError {
     BeyondEnd {
         /// The group.
         group: GroupId,
-        /// Where the compaction should have ended.
+        /// The last index that the compaction was asked to drop.
         through: LogIndex,
         /// Where the log ends.
         last: Position,
@@ -240,7 +242,7 @@ pub enum ResetError {
         /// The error of the store.
         source: Cause,
     },
-    /// An earlier write failed.
+    /// The store refuses all calls because an earlier write failed.
     #[error("an earlier write failed, so the store takes no more writes")]
     Poisoned,
 }

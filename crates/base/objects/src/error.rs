@@ -6,13 +6,14 @@
 pub enum ErrorKind {
     /// The store exists, and has no such object.
     NotFound,
-    /// The range reaches beyond the end of the object.
+    /// The requested byte range extends beyond the end of the object.
     OutOfRange,
-    /// The store refuses the credentials or the key, or doesn't exist. Repeating the request doesn't help.
+    /// The store doesn't exist, or rejects the credentials or the key. Retrying doesn't help.
     Refused,
     /// Any other failure. A failed put or delete may still take effect.
     Unavailable,
-    /// The store authenticates its objects, and the bytes of the range aren't authentic. Other ranges may be.
+    /// The bytes of the requested range failed the store's authenticity check. Other ranges of the object may be
+    /// intact.
     Damaged,
 }
 
@@ -26,13 +27,13 @@ pub struct ObjectError {
 }
 
 impl ObjectError {
-    /// An error whose `message` names the object and says what to do.
+    /// Creates an error. `message` should identify the object and tell the operator what to do.
     pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
         Self { kind, message: message.into(), is_outage: false }
     }
 
-    /// An [`Unavailable`](ErrorKind::Unavailable) error that may resolve by itself, unlike a full disk or a mistyped
-    /// address.
+    /// Creates an [`Unavailable`](ErrorKind::Unavailable) error that may resolve by itself, unlike a full disk or a
+    /// mistyped address.
     pub fn outage(message: impl Into<String>) -> Self {
         Self { is_outage: true, ..Self::new(ErrorKind::Unavailable, message) }
     }

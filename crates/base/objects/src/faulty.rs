@@ -1,4 +1,4 @@
-//! An object store that counts requests, and fails from a chosen request on.
+//! An object store wrapper for tests that counts requests, and can fail all requests after a chosen point.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -12,8 +12,8 @@ use parking_lot::Mutex;
 use crate::error::{ErrorKind, ObjectError};
 use crate::store::{ObjectInfo, ObjectStore};
 
-/// Forwards requests to another store, and fails them from a chosen request on (the cut). Clones share the counters and
-/// the cut.
+/// Forwards requests to another store until the request chosen with `cut_at`, and fails that request and all later
+/// ones. Clones share the counters and the failure point.
 #[derive(Clone, Debug)]
 pub struct FaultyObjectStore {
     inner: Arc<dyn ObjectStore>,
@@ -26,17 +26,18 @@ impl FaultyObjectStore {
         Self { inner, state: Arc::default() }
     }
 
-    /// The calls of all methods of [`ObjectStore`] so far, including failed calls.
+    /// The number of calls to any method of [`ObjectStore`] so far, including failed calls.
     pub fn requests(&self) -> u64 {
         self.state.lock().requests
     }
 
-    /// The bytes of all puts that took effect.
+    /// The total size in bytes of all puts that took effect.
     pub fn bytes_put(&self) -> u64 {
         self.state.lock().bytes_put
     }
 
-    /// Fails `request`, counted from 0, and all later requests. With `lands`, the first of these still takes effect.
+    /// Makes request number `request` (counted from 0) and all later requests fail. If `lands` is true, the first
+    /// failing request still takes effect in the wrapped store.
     pub fn cut_at(&self, request: u64, lands: bool) {
         self.state.lock().cut = Some((request, lands));
     }

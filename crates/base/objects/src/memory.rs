@@ -52,7 +52,7 @@ impl ObjectStore for MemoryObjectStore {
     fn list(&self, key_prefix: &str) -> BoxStream<'static, Result<ObjectInfo, ObjectError>> {
         let prefix = if key_prefix.is_empty() { String::new() } else { format!("{key_prefix}/") };
         let objects = self.objects.lock();
-        // Descending, so that tests notice a caller who relies on sorted listings.
+        // List the keys in descending order, so that tests catch a caller that relies on sorted listings.
         let below = objects.iter().rev().filter(|(key, _)| key.starts_with(&prefix));
         let listed: Vec<_> = below.map(|(key, bytes)| Ok(ObjectInfo::new(key, bytes.len() as u64))).collect();
         stream::iter(listed).boxed()

@@ -13,20 +13,20 @@ use crate::error::ObjectError;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub struct ObjectInfo {
-    /// The whole key.
+    /// The object's full key, including the prefix that was listed.
     pub key: String,
     /// The length in bytes.
     pub len: u64,
 }
 
 impl ObjectInfo {
-    /// The object `key` of `len` bytes.
+    /// Creates the listing entry for an object with this `key` and a length of `len` bytes.
     pub fn new(key: impl Into<String>, len: u64) -> Self {
         Self { key: key.into(), len }
     }
 }
 
-/// Objects under keys such as `packs/0a1b.car`.
+/// A store of objects, addressed by keys such as `packs/0a1b.car`.
 ///
 /// Reads and listings see every put and delete that returned before they began. Conditional writes aren't needed.
 #[async_trait]
@@ -39,7 +39,8 @@ pub trait ObjectStore: Debug + Send + Sync + 'static {
 
     /// Like [`get`](Self::get), and calls `progress` with the length of each part that arrives.
     ///
-    /// A store without a network needn't report. A store that wraps another should pass the call on.
+    /// A store that doesn't use the network needn't call `progress`. A store that wraps another should forward this
+    /// call.
     async fn get_watched(
         &self,
         key: &str,
@@ -64,8 +65,8 @@ pub trait ObjectStore: Debug + Send + Sync + 'static {
 
     /// Like [`remove_unfinished`](Self::remove_unfinished), for a prefix that may also hold other programs' files.
     ///
-    /// A store that recognizes leftovers only by their names must remove only those directly in `prefix` whose key
-    /// `is_own` accepts. A store that wraps another must pass the call on.
+    /// If a store can recognize leftovers only by their names, it must remove only those that are directly in `prefix`
+    /// and whose key `is_own` accepts. A store that wraps another must forward this call.
     async fn remove_unfinished_of(
         &self,
         prefix: &str,

@@ -8,9 +8,9 @@ use std::os::unix::fs::FileExt;
 use rustix::fs::{Advice, SeekFrom, fadvise, seek};
 use rustix::io::Errno;
 
-/// A file behind a page cache. Tests implement it to make syncs fail.
+/// A file whose reads and writes go through a page cache. Tests implement this trait to make syncs fail.
 pub(crate) trait CachedFile {
-    /// Fills `buffer`.
+    /// Reads exactly enough bytes to fill `buffer`, starting at `offset`.
     fn read(&self, buffer: &mut [u8], offset: u64) -> io::Result<()>;
 
     fn write(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
@@ -20,7 +20,8 @@ pub(crate) trait CachedFile {
     /// Drops clean pages from the cache. Without a `length`, the range extends to the end of the file.
     fn evict(&self, offset: u64, length: Option<NonZeroU64>) -> io::Result<()>;
 
-    /// The first offset from `offset` on that isn't known to be in a hole.
+    /// Skips holes in a sparse file: returns the first offset at or after `offset` that may contain data, or `None` if
+    /// no data follows.
     fn next_data(&self, offset: u64) -> Option<u64>;
 }
 
@@ -39,7 +40,7 @@ impl CachedFile for File {
 
     fn evict(&self, offset: u64, length: Option<NonZeroU64>) -> io::Result<()> {
         match fadvise(self, offset, length, Advice::DontNeed) {
-            // A sandbox that forbids the call must not prevent every start.
+            // Ignore the error if a sandbox forbids `fadvise`; otherwise the node could never start there.
             Ok(()) | Err(Errno::NOSYS | Errno::PERM) => Ok(()),
             Err(error) => Err(error.into()),
         }

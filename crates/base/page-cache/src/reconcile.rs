@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io;
 use std::ops::{Bound, Range, RangeBounds};
 
-/// Ensures that whatever is read from `file` afterwards is on the disk. Blocks.
+/// Ensures that whatever is read from `file` afterwards is on the disk. This call blocks.
 ///
 /// The call syncs the file, writes the cached pages in `unconfirmed` again if the disk lacks them, and drops the whole
 /// file from the page cache. Later reads come from the disk until the cache is warm again.
@@ -15,11 +15,11 @@ use std::ops::{Bound, Range, RangeBounds};
 /// Open the file for reading and writing, but not for appending. Nothing else may use it during the call.
 ///
 /// # Errors
-/// `InvalidInput` on Linux if the file is open for appending. Otherwise those of the file system, including a failed
-/// background write that no process was told of yet. Don't use the file then; the call can succeed at the next start.
-/// Unreadable pages are not an error, and are left for recovery to report.
+/// `InvalidInput` on Linux if the file is open for appending. Otherwise any file system error, including a failed
+/// background write that hasn't been reported to any process yet. Don't use the file after an error; the call can
+/// succeed at the next start. Unreadable pages are not an error, and are left for recovery to report.
 pub fn reconcile(file: &File, unconfirmed: impl RangeBounds<u64>) -> io::Result<()> {
-    // Dirty pages can't be evicted.
+    // Sync first, because dirty pages can't be evicted from the page cache.
     file.sync_data()?;
     let start = match unconfirmed.start_bound() {
         Bound::Included(start) => *start,
@@ -46,7 +46,7 @@ fn reconcile_synced(mut file: &File, unconfirmed: Range<u64>) -> io::Result<()> 
         let text = "the file is open for appending, so its pages can't be written again";
         return Err(io::Error::new(io::ErrorKind::InvalidInput, text));
     }
-    // The search for holes moves the cursor.
+    // Save the file position and restore it afterwards, because seeking past holes changes it.
     let cursor = file.stream_position()?;
     rewrite_and_evict(file, unconfirmed.start..unconfirmed.end.min(file.metadata()?.len()))?;
     file.seek(SeekFrom::Start(cursor)).map(drop)

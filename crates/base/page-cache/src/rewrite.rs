@@ -9,7 +9,8 @@ use std::ops::Range;
 
 use crate::cached_file::CachedFile;
 
-/// Makes the cached pages in `range` durable, and then evicts all pages. The file must be synced, and contain the range.
+/// Makes the cached pages in `range` durable, and then evicts all of the file's pages from the cache. The file must
+/// already be synced, and `range` must not extend beyond its end.
 pub(crate) fn rewrite_and_evict(file: &impl CachedFile, range: Range<u64>) -> io::Result<()> {
     let mut offset = range.start;
     while let Some(data) = file.next_data(offset).filter(|data| *data < range.end) {
@@ -19,7 +20,8 @@ pub(crate) fn rewrite_and_evict(file: &impl CachedFile, range: Range<u64>) -> io
     file.evict(0, None)
 }
 
-/// `range` starts at a page boundary, and lies within one chunk.
+/// Rewrites the pages in `range` whose cached contents differ from the disk. `range` must start at a page boundary, and
+/// must not cross a multiple of `CHUNK_BYTES`.
 fn rewrite_chunk(file: &impl CachedFile, range: Range<u64>) -> io::Result<()> {
     let cached = ConsecutivePages::read(file, &range);
     file.evict(range.start - range.start % CHUNK_BYTES, NonZeroU64::new(CHUNK_BYTES))?;
@@ -36,7 +38,7 @@ fn rewrite_chunk(file: &impl CachedFile, range: Range<u64>) -> io::Result<()> {
     if is_dirty { file.sync() } else { Ok(()) }
 }
 
-/// Consecutive pages, of which some may be unreadable.
+/// The contents of consecutive pages of a file, with a flag for each page that says whether it could be read.
 struct ConsecutivePages {
     bytes: Vec<u8>,
     is_readable: Vec<bool>,
@@ -60,7 +62,8 @@ impl ConsecutivePages {
 }
 
 const PAGE_BYTES: u64 = 4096;
-/// The kernel keeps a large folio that an eviction covers only in part, so chunks are aligned multiples of its size.
+/// The number of bytes that are compared and evicted at a time. The kernel doesn't evict a large folio (a group of
+/// pages) that the evicted range covers only in part, so chunks are aligned and are a multiple of the folio size.
 const CHUNK_BYTES: u64 = 4 << 20;
 
 #[cfg(test)]

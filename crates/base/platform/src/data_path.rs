@@ -1,7 +1,7 @@
-//! Tracks which files and directories hold the data of this process, so that a backup replaces none of them.
+//! Tracks which files and directories contain this process's data, so that writing a backup never overwrites them.
 //!
-//! Code that opens such data registers it here. A method on the store and table traits would miss stores behind a
-//! wrapper, and the stores of other members in the same process.
+//! Code that opens such data registers its path here. The registry is global because a method on the store and table
+//! traits would miss wrapped stores, and the stores of other members in the same process.
 
 use core::sync::atomic::{AtomicU64, Ordering};
 use std::collections::BTreeMap;
@@ -9,12 +9,12 @@ use std::io;
 use std::path::{self, Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// A guard that marks a file or a directory as data until the guard is dropped.
+/// Marks a file or directory as this process's data, which a backup must not overwrite, until the guard is dropped.
 #[derive(Debug)]
 pub struct DataPathGuard(u64);
 
 impl DataPathGuard {
-    /// Marks an existing file, or an existing directory with all that is below it.
+    /// Marks an existing file, or an existing directory and all its contents, as this process's data.
     ///
     /// # Errors
     /// The path can't be resolved.
@@ -22,7 +22,8 @@ impl DataPathGuard {
         Self::mark_entries(path, |_| true)
     }
 
-    /// Marks the present and future entries of a directory whose names `is_data` accepts, with everything below them.
+    /// Marks as this process's data each present or future entry of `directory` whose name `is_data` accepts, including
+    /// the entry's contents.
     ///
     /// # Errors
     /// The path can't be resolved.
@@ -34,7 +35,7 @@ impl DataPathGuard {
         Ok(Self(number))
     }
 
-    /// The marked file or directory that contains `path`, which needn't exist.
+    /// Returns the file or directory marked as data that is or contains `path`, if any. `path` needn't exist.
     ///
     /// # Errors
     /// The directory of `path` can't be resolved.
@@ -67,7 +68,8 @@ fn marks() -> MutexGuard<'static, BTreeMap<u64, DataPathMarker>> {
     MARKS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// The directory entry that `path` names, and its target. They differ for a symbolic link, and replacing either loses the data.
+/// Resolves `path` to both its own directory entry and the file that it points to. The two differ for a symbolic link,
+/// and overwriting either would lose the data.
 fn resolve(path: &Path) -> io::Result<Vec<PathBuf>> {
     let path = path::absolute(path)?;
     let entry = match path.parent().zip(path.file_name()) {

@@ -7,10 +7,10 @@ use std::path::Path;
 /// Makes the creations, renames and removals in a directory durable.
 ///
 /// # Errors
-/// Those of the file system. On Windows, it is no error if this process may add nothing to the directory, or if the file
-/// system can't sync directories, as on a network share. Nothing is synced then.
+/// Any file system error. On Windows, the call succeeds without syncing if this process has no permission to add
+/// entries to the directory, or if the file system can't sync directories, as on a network share.
 pub fn sync_directory(path: &Path) -> io::Result<()> {
-    // Older Linux kernels write nothing for `sync_data` of a directory.
+    // Use `sync_all`: on older Linux kernels, `sync_data` on a directory writes nothing.
     #[cfg(unix)]
     return File::open(path)?.sync_all();
     #[cfg(windows)]
@@ -26,7 +26,8 @@ pub fn sync_parent(path: &Path) -> io::Result<()> {
     parent.map_or(Ok(()), sync_directory)
 }
 
-/// Syncs a directory, and each ancestor that a process of this user may have created or changed on the way to it.
+/// Syncs a directory and its ancestors on the same volume, since they may have been created along with it. Stops at the
+/// first ancestor that is inaccessible or read-only.
 ///
 /// # Errors
 /// As [`sync_directory`].
@@ -38,7 +39,7 @@ pub fn sync_with_ancestors(directory: &Path) -> io::Result<()> {
             break;
         }
         match sync_directory(ancestor) {
-            // The root directory of macOS is read-only.
+            // Stop at an ancestor that this user can't have changed, such as the read-only root directory of macOS.
             Err(error) if matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem) => break,
             synced => synced?,
         }
@@ -46,10 +47,10 @@ pub fn sync_with_ancestors(directory: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Opens or creates a file in a way that every system can lock.
+/// Opens or creates a file in a mode that allows locking it on every operating system.
 ///
 /// # Errors
-/// Those of the file system.
+/// Any file system error.
 pub fn open_lock_file(path: &Path) -> io::Result<File> {
     File::options().write(true).create(true).truncate(false).open(path)
 }
@@ -59,14 +60,15 @@ fn device(path: &Path) -> io::Result<u64> {
     Ok(std::os::unix::fs::MetadataExt::dev(&path.metadata()?))
 }
 
-/// The standard library doesn't expose the volume here, so all ancestors count as being on the same one.
+/// Returns the same device number for every path, because the standard library doesn't expose the volume on Windows.
+/// All ancestors are therefore treated as being on one volume.
 #[cfg(windows)]
 const fn device(_: &Path) -> io::Result<u64> {
     Ok(0)
 }
 
-/// Windows opens a directory only with backup semantics, and a flush needs the right to add either a file or a
-/// subdirectory.
+/// Syncs a directory on Windows. Opening a directory requires `FILE_FLAG_BACKUP_SEMANTICS`, and flushing it requires
+/// the right to add either a file or a subdirectory, so both rights are tried.
 #[cfg(windows)]
 fn flush_directory(path: &Path) -> io::Result<()> {
     use std::os::windows::fs::OpenOptionsExt;
@@ -124,7 +126,7 @@ mod tests {
         second.try_lock().unwrap();
     }
 
-    /// The logs and stores rely on this.
+    /// The log stores and block stores rely on being able to replace and remove files that are still open.
     #[test]
     fn an_open_file_can_be_replaced_and_removed() {
         let directory = tempfile::tempdir().unwrap();

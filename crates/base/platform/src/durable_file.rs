@@ -15,19 +15,21 @@ use crate::sync_parent;
 /// read and write the file.
 ///
 /// # Errors
-/// Those of the file system; the contents are then old or new.
+/// Any file system error. The file then has either its old or its new contents.
 pub fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let unfinished = path.with_extension("new");
     remove(&unfinished)?;
     replace_with(path, bytes, &unfinished, |unfinished| create_like(path, unfinished))
 }
 
-/// As [`replace`], through the file `unfinished` in the same directory, which `create` opens empty.
+/// Like [`replace`], but writes to the temporary file `unfinished`, which must be in the same directory. `create` must
+/// open that file empty.
 ///
-/// So the caller chooses the owner and the permissions, and what happens to a file that a crash has left.
+/// This lets the caller choose the owner and the permissions, and how to handle a temporary file left by a crash.
 ///
 /// # Errors
-/// Those of `create` and of the file system; the contents are then old or new, and `unfinished` may remain.
+/// Any error from `create` or the file system. The file then has either its old or its new contents, and `unfinished`
+/// may remain.
 pub fn replace_with<'a>(
     path: &Path,
     bytes: &[u8],
@@ -41,7 +43,7 @@ pub fn replace_with<'a>(
     rename(unfinished, path)
 }
 
-/// Creates `unfinished` with the owner and the permissions for `path`.
+/// Creates the temporary file `unfinished` with the owner and permissions that the file at `path` should have.
 #[cfg(unix)]
 fn create_like(path: &Path, unfinished: &Path) -> io::Result<File> {
     let file = File::options().write(true).create_new(true).mode(0o600).open(unfinished)?;
@@ -50,12 +52,14 @@ fn create_like(path: &Path, unfinished: &Path) -> io::Result<File> {
         let made = file.metadata()?;
         if made.uid() != owner.uid() {
             match fchown(&file, Some(owner.uid()), Some(owner.gid())) {
-                // The volume of a container often belongs to root.
+                // A new file needn't belong to the directory's owner if `fchown` is denied: a container's volume often
+                // belongs to root.
                 Err(error) if error.kind() == io::ErrorKind::PermissionDenied && replaced.is_none() => {}
                 given => given?,
             }
         } else if made.gid() != owner.gid() {
-            // This fails if the owner doesn't belong to the group, but the owner can read the file all the same.
+            // Ignore errors: changing the group fails if the file's owner isn't in that group, but the owner can still
+            // read the file.
             let _kept_if_allowed = fchown(&file, None, Some(owner.gid()));
         }
     }
@@ -73,7 +77,7 @@ fn create_like(_path: &Path, unfinished: &Path) -> io::Result<File> {
 /// Renames a file or directory within its parent directory, durably.
 ///
 /// # Errors
-/// Those of the file system.
+/// Any file system error.
 pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
     fs::rename(from, to)?;
     sync_parent(to)
@@ -82,7 +86,7 @@ pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
 /// Removes the file at `path` if it exists, durably: a power cut doesn't bring the file back.
 ///
 /// # Errors
-/// Those of the file system.
+/// Any file system error.
 pub fn remove(path: &Path) -> io::Result<()> {
     match fs::remove_file(path) {
         Ok(()) => sync_parent(path),
@@ -123,7 +127,7 @@ mod tests {
         let unfinished = directory.path().join("FORMAT.new");
         fs::write(&path, "old").unwrap();
         fs::write(&unfinished, "").unwrap();
-        // The file is open only for reading.
+        // `File::open` opens the temporary file read-only, so writing the new contents fails.
         replace_with(&path, b"new", &unfinished, File::open).unwrap_err();
         assert_eq!(fs::read(&path).unwrap(), b"old");
         assert!(unfinished.try_exists().unwrap());

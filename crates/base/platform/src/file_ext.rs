@@ -4,9 +4,10 @@ use std::fs::File;
 use std::io::{self, ErrorKind};
 use std::os::windows::fs::FileExt as _;
 
-/// Unlike on Unix, each call moves the file's cursor. Errors are those of the file system.
+/// Reads and writes at a given file offset. Unlike on Unix, each call moves the file's cursor. File system errors are
+/// returned unchanged.
 pub trait FileExt {
-    /// Reads some bytes, and returns their number.
+    /// Reads into `buffer` from `offset`, and returns the number of bytes read.
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize>;
 
     /// Fills `buffer`, or fails with `UnexpectedEof`.

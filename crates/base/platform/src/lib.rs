@@ -14,7 +14,7 @@
 //!
 //! # Rules for callers
 //!
-//! - Sync a file through a handle that may write. Windows refuses to sync any other.
+//! - Sync a file through a handle with write access. Windows refuses to sync a read-only handle.
 //! - Open a lock file with [`open_lock_file`]. Windows can't lock a directory, or a file that is open only for appending.
 //!   Its locks are mandatory: only the locking handle and its clones can read or write the file.
 //! - A rename may replace an open file, and an open file may be removed. On Windows, that needs NTFS, version 1809 or

@@ -9,7 +9,7 @@ use std::path::Path;
 
 use crate::directory::open_lock_file;
 
-/// Holds the lock until it is dropped.
+/// A lock on a file, released when this value is dropped.
 #[derive(Debug)]
 pub struct LockFile(File);
 
@@ -20,10 +20,11 @@ impl LockFile {
     /// store must open on a full volume so that data can be deleted.
     ///
     /// # Errors
-    /// Somebody has the lock, or the file system failed.
+    /// The file is already locked, or the file system failed.
     pub fn exclusive(path: &Path) -> Result<Option<Self>, TryLockError> {
         let file = match open_lock_file(path) {
-            // Another user may have created the file. Only a network file system needs write access for the lock.
+            // Fall back to opening the file read-only, since another user may have created it. Only network file
+            // systems require write access for locking.
             Err(error) if is_unwritable(&error) => File::open(path),
             opened => opened,
         };
@@ -34,7 +35,7 @@ impl LockFile {
     /// disk.
     ///
     /// # Errors
-    /// Somebody has the exclusive lock, or the file system failed.
+    /// The file is already locked exclusively, or the file system failed.
     pub fn shared(path: &Path) -> Result<Option<Self>, TryLockError> {
         Self::lock(File::open(path), File::try_lock_shared)
     }

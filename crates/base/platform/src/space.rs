@@ -9,7 +9,7 @@ use std::path::Path;
 #[derive(Clone, Copy, Debug)]
 #[expect(clippy::exhaustive_structs, reason = "tests of other crates make up volumes")]
 pub struct VolumeSpace {
-    /// The total space.
+    /// The total size of the volume, in bytes.
     pub bytes: u64,
     /// The free space available to this user.
     pub free_bytes: u64,
@@ -22,10 +22,10 @@ pub struct VolumeSpace {
 }
 
 impl VolumeSpace {
-    /// Measures the volume of a path.
+    /// Returns the size and free space of the volume that contains `path`.
     ///
     /// # Errors
-    /// Those of the file system.
+    /// Any file system error.
     pub fn at(path: &Path) -> io::Result<Self> {
         #[cfg(unix)]
         return Ok(Self::from_statvfs(&rustix::fs::statvfs(path)?));
@@ -39,10 +39,10 @@ impl VolumeSpace {
         })
     }
 
-    /// Measures the volume of an open file.
+    /// Returns the size and free space of the volume that contains an open file.
     ///
     /// # Errors
-    /// Those of the file system.
+    /// Any file system error.
     #[cfg(unix)]
     pub fn of(file: &File) -> io::Result<Self> {
         Ok(Self::from_statvfs(&rustix::fs::fstatvfs(file)?))
@@ -60,7 +60,8 @@ impl VolumeSpace {
     }
 }
 
-/// The space that a file takes. On Windows, where a file has no holes unless it asks for them, that is its length.
+/// Returns the disk space that a file occupies, in bytes. On Windows this is the file's length, since files there
+/// aren't sparse by default.
 #[must_use]
 pub fn allocated_bytes(file: &Metadata) -> u64 {
     #[cfg(unix)]
@@ -72,24 +73,26 @@ pub fn allocated_bytes(file: &Metadata) -> u64 {
 /// Allocates `bytes` of disk space to an empty file, even on a volume that compresses or deduplicates.
 ///
 /// # Errors
-/// Those of the file system. The file is then emptied again.
+/// Any file system error. The file is then emptied again.
 pub fn allocate(file: &File, bytes: u64) -> io::Result<()> {
     allocate_or_write(file, bytes, fallocate)
 }
 
-/// Whether [`allocate`] has allocated `bytes` to the file. A file that can't be read doesn't count.
+/// Whether [`allocate`] has allocated `bytes` to the file. Returns false if the file can't be read.
 #[must_use]
 pub fn is_allocated(path: &Path, bytes: u64) -> bool {
     let check = || {
         let mut file = File::open(path)?;
         let metadata = file.metadata()?;
-        // ZFS counts written blocks only seconds later, and some network file systems never do.
+        // Also accept a file that ends with the random bytes of `write_noise`: ZFS updates a file's block count only
+        // seconds after a write, and some network file systems never do.
         io::Result::Ok(metadata.len() >= bytes && (has_blocks(&metadata, bytes) || ends_with_noise(&mut file)?))
     };
     check().unwrap_or(false)
 }
 
-/// Some file systems lack `fallocate`, such as ext3 and NFS 3, and they disagree about the error. On ZFS, it only makes a hole.
+/// Allocates space with `fallocate`, and falls back to writing random bytes. Some file systems, such as ext3 and NFS 3,
+/// don't support `fallocate`, and report that with different errors. On ZFS it succeeds, but only creates a hole.
 fn allocate_or_write(file: &File, bytes: u64, fallocate: fn(&File, u64) -> io::Result<()>) -> io::Result<()> {
     let allocated = match fallocate(file, bytes) {
         Ok(()) if file.metadata().is_ok_and(|metadata| has_blocks(&metadata, bytes)) => Ok(()),
@@ -100,12 +103,13 @@ fn allocate_or_write(file: &File, bytes: u64, fallocate: fn(&File, u64) -> io::R
     allocated.inspect_err(|_| drop(file.set_len(0)))
 }
 
-/// Windows doesn't report how much it has compressed a file.
+/// Whether the file is known to occupy at least `bytes` on disk. Always false on Windows, which doesn't report how much
+/// it has compressed a file.
 fn has_blocks(file: &Metadata, bytes: u64) -> bool {
     cfg!(unix) && allocated_bytes(file) >= bytes
 }
 
-/// Writes random bytes, since a file system may store zeros as holes, and equal blocks once.
+/// Fills the file with random bytes, so that the file system can neither store them as holes nor deduplicate them.
 fn write_noise(mut file: &File, bytes: u64) -> io::Result<()> {
     const PIECE_BYTES: u64 = 256 << 10;
     let random = RandomState::new();
@@ -119,7 +123,7 @@ fn write_noise(mut file: &File, bytes: u64) -> io::Result<()> {
         piece.truncate((end - start) as usize);
         file.write_all(&piece)?;
     }
-    // A network file system allocates the space only at the sync.
+    // Sync now, because a network file system doesn't allocate the space until then.
     file.sync_data()
 }
 

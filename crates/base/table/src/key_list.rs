@@ -1,6 +1,6 @@
 //! The keys of a look-up with [`View::get_many`](crate::View::get_many), without an allocation for each key.
 
-/// Keys in one buffer.
+/// A list of table keys, stored in a single buffer.
 ///
 /// ```
 /// let mut keys = blockraft_table::key_list::KeyList::with_capacity(2);
@@ -38,5 +38,5 @@ impl KeyList {
     }
 }
 
-/// A short prefix and a digest of 256 bits.
+/// The typical length of a key, for preallocation: a short prefix and a 256-bit digest.
 const USUAL_KEY_BYTES: usize = 48;

@@ -1,7 +1,7 @@
 //! An ordered key-value table: the [`Table`] trait, an in-memory implementation and a conformance suite.
 //!
-//! Tables store the catalog's rows and the segment store's block index. Both can recover their latest changes, from the
-//! log and from the segments respectively. Batches therefore aren't synced, and a crash may lose the latest ones.
+//! Tables store the catalog's records and the segment store's block index. Both can recover their latest changes, from
+//! the log and from the segments respectively. Batches therefore aren't synced, and a crash may lose the latest ones.
 //!
 //! # Example
 //!

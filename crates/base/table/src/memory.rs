@@ -35,11 +35,11 @@ pub struct MemoryTable {
     image: Arc<Mutex<TableContents>>,
 }
 
-// Each change leaves the state consistent, so it may be used after a panic.
+// Every mutation leaves the table consistent, so the table stays usable after a panic.
 impl UnwindSafe for MemoryTable {}
 impl RefUnwindSafe for MemoryTable {}
 
-/// The operation that is to fail.
+/// The kind of table operation that a test wants to fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum FailingTableOperation {
     /// The next write fails and has no effect.
@@ -60,7 +60,7 @@ struct TableContents {
     durable: Arc<BTreeMap<Vec<u8>, Vec<u8>>>,
     /// The batches since the last flush, oldest first.
     unflushed: VecDeque<WriteBatch>,
-    /// `durable` with `unflushed` on top.
+    /// The contents that reads see: `durable` with the `unflushed` batches applied.
     current: Arc<BTreeMap<Vec<u8>, Vec<u8>>>,
     faults: Vec<FailingTableOperation>,
 }
@@ -78,8 +78,8 @@ impl MemoryTable {
         Self::default()
     }
 
-    /// Simulates a power cut: flushed batches survive, and of the later batches the first `surviving`, as if the table
-    /// had begun to write them out on its own.
+    /// Simulates a power cut. All flushed batches survive, and so do the first `surviving` unflushed batches, as if the
+    /// table had begun to write them to disk on its own.
     pub fn cut_power(&self, surviving: usize) {
         let image = &mut *self.image.lock();
         let survivors = image.unflushed.drain(..).take(surviving).collect::<Vec<_>>();
@@ -89,7 +89,7 @@ impl MemoryTable {
         image.current = Arc::new(BTreeMap::clone(&image.durable));
     }
 
-    /// Copies the durable state into a new table, like a copy of the files made now.
+    /// Returns a new table with only this table's durable contents, as if its files had been copied now.
     #[must_use]
     pub fn copy(&self) -> Self {
         let durable = Arc::clone(&self.image.lock().durable);
@@ -170,7 +170,7 @@ impl TableContents {
     }
 }
 
-/// Applies a batch. The pairs are copied only while shared with a view.
+/// Applies a batch to `pairs`. The map is cloned first only if a view still shares it.
 fn change(pairs: &mut Arc<BTreeMap<Vec<u8>, Vec<u8>>>, batch: WriteBatch) {
     let pairs = Arc::make_mut(pairs);
     for change in batch.changes {

@@ -1,13 +1,14 @@
 //! The limits of one page of a scan.
 
-/// Ends a page at a number of pairs, or with the pair that reaches a number of bytes.
+/// The size limit of one page of a scan. A page ends when it has `pairs` key-value pairs, or when their total size
+/// reaches `bytes`.
 ///
-/// A page exceeds `bytes` by less than one pair, so a scan gets past a value of any size.
+/// The last pair may take the page over `bytes`, so a scan makes progress even if one value exceeds the limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PageLimit {
     /// The maximum number of pairs.
     pub pairs: usize,
-    /// The bytes of keys and values after which no further pair is read.
+    /// The page ends once its keys and values total at least this many bytes.
     pub bytes: usize,
 }
 
@@ -21,7 +22,7 @@ impl PageLimit {
         pairs >= self.pairs || bytes >= self.bytes
     }
 
-    /// Collects one page, and takes no further pair from `pairs`.
+    /// Collects one page from `pairs`, without advancing the iterator beyond the page's last pair.
     ///
     /// # Errors
     /// The first error that `pairs` yields.

@@ -8,7 +8,7 @@ pub struct TableDiskSpace {
     pub volume_bytes: u64,
     /// The free space of the volume.
     pub free_bytes: u64,
-    /// A lower bound of the space within the table's files that it can use again.
+    /// A lower bound on the free space inside the table's own files, which the table can reuse without growing.
     pub reusable_bytes: u64,
     /// The size of the pages that the table copies when a batch changes them. It is zero for a table that only appends.
     pub page_bytes: u64,

@@ -51,30 +51,33 @@ pub trait Table: Send + Sync + fmt::Debug + 'static {
     /// Writes a batch, visible after the return of this call and durable after the next flush.
     ///
     /// # Errors
-    /// Whether the batch was written is unknown.
+    /// After an error, the batch may or may not have been written.
     fn write(&self, batch: WriteBatch) -> Result<(), WriteError>;
 
-    /// Whether a small batch would now be written to memory alone, without a wait for the disk or for a view. By
-    /// default never. The call itself must not wait for the disk. Another thread may make the result outdated before
-    /// the write.
+    /// Whether a small batch could be written to memory right now, without waiting for the disk or for an open view.
+    /// The default returns false. This call must not wait for the disk either. Another thread's write may make the
+    /// result outdated.
     fn has_memory_capacity(&self) -> bool {
         false
     }
 
-    /// The space of the table's volume, from one call of the file system. By default `None`, as for a table in memory.
+    /// Returns the disk space of the table's volume, using a single file system call. The default returns `None`, as
+    /// for an in-memory table.
     ///
-    /// A replicated state uses it to stop growing before the volume is full, so a wrapper should forward it.
+    /// A replicated state machine uses the result to stop growing before the volume is full, so a wrapper should
+    /// forward this call.
     fn space(&self) -> Option<TableDiskSpace> {
         None
     }
 
-    /// Brings [`TableDiskSpace::reusable_bytes`] up to date, unless it has done so recently. It may read the whole table, and delay writes.
+    /// Recomputes [`TableDiskSpace::reusable_bytes`], unless that was done recently. The call may read the whole table,
+    /// and may delay writes.
     fn count_reusable_space(&self) {}
 
     /// Makes all batches written before the call durable.
     ///
     /// # Errors
-    /// No further batch is known to be durable.
+    /// After an error, the batches written since the last successful flush may or may not be durable.
     fn flush(&self) -> Result<(), FlushError>;
 }
 
@@ -86,7 +89,7 @@ pub trait View {
     /// The table couldn't be read. An absent key is no error.
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ReadError>;
 
-    /// The value of each key, in order. By default with one [`get`](Self::get) for each.
+    /// The value of each key, in order. The default implementation calls [`get`](Self::get) for each key.
     ///
     /// # Errors
     /// As [`get`](Self::get).
@@ -100,7 +103,8 @@ pub trait View {
     /// The table couldn't be read. A result shorter than `limit` always means that the range has no more pairs.
     fn scan(&self, range: KeyRange<'_>, limit: usize) -> Result<Vec<Pair>, ReadError>;
 
-    /// As [`scan`](Self::scan), for values that may be large. By default with one `scan` for each pair.
+    /// As [`scan`](Self::scan), but also limits the total size of the result, for values that may be large. The default
+    /// implementation calls `scan` for each pair.
     ///
     /// # Errors
     /// The table couldn't be read. A result that doesn't reach `limit` always means that the range has no more pairs.
@@ -119,7 +123,7 @@ pub trait View {
 /// A key with its value.
 pub type Pair = (Vec<u8>, Vec<u8>);
 
-/// Keys from `first` on and before `end`.
+/// The range of keys from `first` (inclusive) to `end` (exclusive).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KeyRange<'a> {
     /// The lowest key that may be in the range.

@@ -70,5 +70,6 @@ fn is_port(port: &str) -> bool {
     port.bytes().all(|byte| byte.is_ascii_digit()) && port.parse::<u16>().is_ok_and(|port| port != 0)
 }
 
-/// The longest domain name, a colon and the longest port, plus two bytes for brackets.
+/// The maximum length of an address in bytes: the longest domain name, a colon and the longest port, plus two bytes for
+/// IPv6 brackets.
 const ADDRESS_BYTES_MAX: usize = 253 + 1 + 5 + 2;

@@ -6,16 +6,17 @@ use thiserror::Error;
 
 use crate::limits::{BULK_BODY_BYTES_MAX, BULK_HEADER_BYTES_MAX};
 
-/// A transfer: a short header, encoded by the layer above, and raw bytes, which are never copied into an encoding.
+/// A transfer on the bulk lane: a short header, which the caller encodes, and a body of raw bytes, which is sent
+/// without being serialised or copied.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Bulk {
-    /// The description of the body; at most [`BULK_HEADER_BYTES_MAX`].
+    /// The caller's description of the body; at most [`BULK_HEADER_BYTES_MAX`] bytes.
     pub header: Bytes,
-    /// The bytes; at most [`BULK_BODY_BYTES_MAX`].
+    /// The raw data; at most [`BULK_BODY_BYTES_MAX`] bytes.
     pub body: Bytes,
 }
 
-/// Why a transfer wasn't confirmed.
+/// Why a bulk transfer failed, or isn't known to have reached the peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum BulkError {
@@ -31,7 +32,7 @@ pub enum BulkError {
         /// The destination peer.
         peer: NodeId,
     },
-    /// The connection ended meanwhile: the peer has received the transfer whole or not at all.
+    /// The connection closed during the transfer. The peer has received either all of the transfer or none of it.
     #[error("the connection to node {peer} ended during a transfer")]
     Lost {
         /// The destination peer.

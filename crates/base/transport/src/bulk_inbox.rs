@@ -1,7 +1,8 @@
-//! The receiving end of a bulk lane: transfers wait for their consumer, with a budget in bytes per peer.
+//! The receiving end of a bulk lane: buffers received transfers until the consumer takes them, up to a byte budget per
+//! peer.
 //!
-//! For authors of a transport: the inbox meets requirement 5 of [`Transport`](crate::Transport). Bytes are admitted
-//! *before* the transport reads them, so that all waiting bytes are within the budget.
+//! For authors of a transport: the inbox meets requirement 5 of [`Transport`](crate::Transport). A transport reserves
+//! budget for a transfer *before* reading it, so the buffered bytes never exceed the budget.
 
 use core::panic::RefUnwindSafe;
 use core::pin::pin;
@@ -15,13 +16,13 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 use crate::bulk::Bulk;
 use crate::peer::Peer;
 
-/// Received transfers of all peers.
+/// The queue of bulk transfers received from all peers, waiting for the consumer.
 #[derive(Debug)]
 pub struct BulkInbox {
     shared: Arc<SharedBulkInbox>,
 }
 
-/// The budget for buffered bulk from a peer.
+/// Limits how many bytes of one peer's bulk transfers may be buffered.
 ///
 /// All connections of the peer, past and present, share the budget, so that a flapping peer gets no more than a steady
 /// peer.
@@ -41,7 +42,8 @@ pub struct BulkBudgetReservation {
 }
 
 impl BulkInbox {
-    /// An empty inbox for up to `peer_bytes_max` bytes of transfers per peer; a single transfer always fits.
+    /// Creates an empty inbox that buffers up to `peer_bytes_max` bytes of transfers per peer. A larger transfer is
+    /// accepted when it is the peer's only one.
     #[must_use]
     pub fn new(peer_bytes_max: u32) -> Self {
         let state = BulkInboxState { queue: VecDeque::new(), budgets: BTreeMap::new(), closed: false };
@@ -49,7 +51,7 @@ impl BulkInbox {
         Self { shared: Arc::new(SharedBulkInbox { state: Mutex::new(state), arrived: Notify::new(), peer_bytes_max }) }
     }
 
-    /// The budget for a connection of `peer`.
+    /// Returns the buffer budget of `peer`, which all its connections share.
     #[must_use]
     pub fn budget(&self, peer: Peer) -> BulkBudget {
         let bytes_max = self.shared.peer_bytes_max as usize;
@@ -80,7 +82,7 @@ impl BulkInbox {
         }
     }
 
-    /// Drops waiting and later transfers.
+    /// Closes the inbox: discards the queued transfers, and any that are delivered later.
     pub fn close(&self) {
         let mut state = self.shared.state.lock();
         state.closed = true;
@@ -91,7 +93,7 @@ impl BulkInbox {
 }
 
 impl BulkBudget {
-    /// Waits until `bytes` fit into the budget, in the order of the calls.
+    /// Reserves `bytes` of the budget, waiting until they are available. Callers are served in order of arrival.
     ///
     /// A transfer larger than the whole budget waits until no other transfer holds any of the budget. Cancel-safe; a
     /// transport stops waiting when the connection ends.
@@ -135,7 +137,7 @@ struct SharedBulkInbox {
     peer_bytes_max: u32,
 }
 
-// Each change leaves the state consistent, so it may be used after a panic.
+// Every mutation leaves the inbox consistent, so the inbox stays usable after a panic.
 impl RefUnwindSafe for SharedBulkInbox {}
 
 #[derive(Debug)]

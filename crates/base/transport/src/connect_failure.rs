@@ -6,7 +6,7 @@ use core::fmt;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ConnectFailure {
-    /// The process at the peer's address has no identity yet, and waits for admission.
+    /// The process at the peer's address has no node identity yet: it is waiting to be admitted to the cluster.
     NotAdmitted,
     /// Any other cause, as a short lower-case phrase such as "its name doesn't resolve".
     Other(String),

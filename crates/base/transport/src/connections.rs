@@ -28,7 +28,7 @@ use crate::transport::Incoming;
 
 /// The connections of a node.
 ///
-/// `R` is the route: all that the adapter needs to start a transfer on a connection's bulk lane.
+/// `R` is a connection's route: the adapter-specific handle that is needed to start a bulk transfer on that connection.
 #[derive(Debug)]
 pub struct Connections<R> {
     shared: Arc<SharedConnections<R>>,
@@ -39,17 +39,17 @@ pub struct Connections<R> {
 /// Frames beyond a queue's limit are dropped; transfers beyond the bulk limit wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ConnectionLimits {
-    /// Frames handed to `send` and not yet on the wire.
+    /// The maximum size of the frames that were passed to `send` and aren't on the wire yet.
     pub outgoing_bytes_max: u32,
-    /// Frames received and not yet taken.
+    /// The maximum size of the received frames that the consumer hasn't taken yet.
     pub incoming_bytes_max: u32,
-    /// Transfers started and not yet received by the peer.
+    /// The maximum size of the bulk transfers that have started and that the peer hasn't received yet.
     pub bulk_bytes_in_flight_max: u32,
 }
 
 impl Default for ConnectionLimits {
-    /// 8 MiB for each limit. That matches the bytes in flight to a follower, is twice what a 10 Gbit/s link carries in
-    /// 3 ms, and exceeds the largest frame.
+    /// Sets each limit to 8 MiB. That matches the bytes that a leader may have in flight to a follower, is twice what a
+    /// 10 Gbit/s link transmits in 3 ms, and exceeds the largest frame.
     fn default() -> Self {
         Self { outgoing_bytes_max: 8 << 20, incoming_bytes_max: 8 << 20, bulk_bytes_in_flight_max: 8 << 20 }
     }
@@ -72,7 +72,7 @@ pub enum OpenError {
     /// this one.
     #[error("duplicate connection: keeping the one that node {dialler} dialled")]
     Settled {
-        /// The node that dialled the remaining connection.
+        /// The node that dialled the connection that is kept.
         dialler: NodeId,
     },
     /// The peer has our own id.
@@ -87,7 +87,7 @@ pub enum OpenError {
 }
 
 impl<R: Clone> Connections<R> {
-    /// The connections of node `local_id`; none yet.
+    /// Creates an empty set of connections for the node `local_id`.
     #[must_use]
     pub fn new(local_id: NodeId, limits: ConnectionLimits) -> Self {
         let inbox = Inbox::new(limits.incoming_bytes_max);
@@ -98,11 +98,12 @@ impl<R: Clone> Connections<R> {
 
     /// Registers an authenticated connection, which replaces the peer's old connection at once.
     ///
-    /// `dialler` is the end that has dialled.
+    /// `dialler` is the node that initiated the connection.
     ///
     /// # Errors
     ///
-    /// [`OpenError`]: close the connection. After two simultaneous dials, the two ends refuse the same connection.
+    /// [`OpenError`] if the connection is refused; the caller must then close it. After two simultaneous dials, the two
+    /// ends refuse the same connection.
     pub fn open(&self, peer: Peer, dialler: NodeId, route: R) -> Result<Connection<R>, OpenError> {
         let mut guard = self.shared.state.lock();
         let state = &mut *guard;
@@ -172,8 +173,9 @@ impl<R: Clone> Connections<R> {
     /// Implements [`Transport::bulk`](crate::Transport::bulk). The adapter's callback `give` gets the connection's
     /// route, and sends the transfer.
     ///
-    /// The call checks sizes, waits for credit, updates the status, and fails when the connection ends. `give` resolves
-    /// when the peer has received the whole transfer, and is dropped with the call.
+    /// The call checks sizes, waits until the transfer fits within the limit of bytes in flight, updates the status,
+    /// and fails when the connection ends. `give` resolves when the peer has received the whole transfer, and is
+    /// dropped with the call.
     ///
     /// # Errors
     ///
@@ -243,19 +245,19 @@ impl<R: Clone> Connections<R> {
         self.shared.changed.notify_waiters();
     }
 
-    /// The address of a peer, if any; a dialling task for another address should stop.
+    /// Returns the peer's current address, if any. A task that is dialling the peer at a different address should stop.
     #[must_use]
     pub fn address(&self, node: NodeId) -> Option<PeerAddress> {
         self.shared.state.lock().peers.get(&node)?.status.address.clone()
     }
 
-    /// The peer connected under the id.
+    /// Returns the identity of the peer that is connected as `node`, if any.
     #[must_use]
     pub fn connected(&self, node: NodeId) -> Option<Peer> {
         self.shared.state.lock().peers.get(&node)?.status.connected
     }
 
-    /// The route to the peer connected under the id.
+    /// Returns the adapter's handle for bulk transfers to `node`, if that node is connected.
     #[must_use]
     pub fn route(&self, node: NodeId) -> Option<R> {
         self.shared.state.lock().peers.get(&node)?.live.as_ref().map(|live| live.route.clone())
@@ -311,7 +313,8 @@ impl<R> Connection<R> {
         self.sender.peer()
     }
 
-    /// The next frame for the wire; `None` once the connection was replaced, forgotten or closed. Cancel-safe.
+    /// Waits for the next frame to send to the peer. Returns `None` once the connection was replaced or closed, or the
+    /// peer's address was removed. Cancel-safe.
     pub async fn next_frame(&self) -> Option<Bytes> {
         let mut outgoing = self.outgoing.lock().await;
         if self.ended.is_cancelled() {
@@ -331,7 +334,8 @@ impl<R> Connection<R> {
         self.sender.deliver(frame).await
     }
 
-    /// Hands a frame to the consumer without waiting, for a wire that also carries other connections.
+    /// Hands a frame to the consumer without waiting, or drops it if the queue is full. Use this when several
+    /// connections share one socket, so that one full queue can't stall the others.
     ///
     /// # Errors
     ///
@@ -340,7 +344,7 @@ impl<R> Connection<R> {
         self.sender.offer(frame)
     }
 
-    /// Waits until the connection was replaced, forgotten or closed. Cancel-safe.
+    /// Waits until the connection is replaced or closed, or the peer's address is removed. Cancel-safe.
     pub async fn ended(&self) {
         self.ended.cancelled().await;
     }
@@ -364,7 +368,8 @@ impl<R> Drop for Connection<R> {
     }
 }
 
-/// A transfer in flight to a peer. Dropping it subtracts its bytes from the peer's status.
+/// A bulk transfer in flight to a peer. Dropping it subtracts its size from the bytes in flight that the peer's status
+/// reports.
 #[derive(Debug)]
 struct InFlightTransfer<R> {
     shared: Arc<SharedConnections<R>>,
@@ -404,7 +409,7 @@ struct SharedConnections<R> {
     changed: Notify,
 }
 
-// Each change leaves the state consistent, so it may be used after a panic.
+// Every mutation leaves the connection state consistent, so the state stays usable after a panic.
 impl<R> RefUnwindSafe for SharedConnections<R> {}
 
 #[derive(Debug)]

@@ -19,12 +19,12 @@ use crate::send::SendError;
 use crate::status::{CertificateExpiryTimes, PeerStatus};
 use crate::transport::{Incoming, Transport};
 
-/// How often a [`FaultyTransport`] transport injects each fault, per 1,000 calls.
+/// How often a [`FaultyTransport`] injects each fault, per 1,000 calls.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TransportFaultRates {
-    /// Frames lost although `send` returns `Ok`.
+    /// The rate of frames that are lost although `send` returns `Ok`.
     pub frames_dropped_per_mille: u16,
-    /// Frames sent twice.
+    /// The rate of frames that are sent twice.
     pub frames_duplicated_per_mille: u16,
     /// Frames held back until one to eight later frames to the same peer have overtaken them.
     pub frames_delayed_per_mille: u16,
@@ -51,14 +51,14 @@ impl FaultyTransport {
         Self { inner, state: Mutex::new(state) }
     }
 
-    /// Changes the faults from the next call on.
+    /// Changes the fault rates for all later calls.
     ///
-    /// Held frames still wait for others to overtake them.
+    /// Frames that are already delayed keep waiting until enough later frames have overtaken them.
     pub fn set_faults(&self, faults: TransportFaultRates) {
         self.state.lock().faults = faults;
     }
 
-    /// Sends all held frames.
+    /// Sends all delayed frames now.
     pub fn release(&self) {
         let held = core::mem::take(&mut self.state.lock().held);
         for (to, frames) in held {
@@ -220,8 +220,8 @@ impl FaultState {
         self.rng.next_u32() % 1_000 < u32::from(per_mille)
     }
 
-    /// Records that one more frame has overtaken every held frame to `to`, and removes and returns the frames that have
-    /// waited long enough.
+    /// Records that one more frame has overtaken every delayed frame to `to`, and removes and returns the frames that
+    /// have waited long enough.
     fn overtaken(&mut self, to: NodeId) -> Vec<Bytes> {
         let Some(held) = self.held.get_mut(&to) else { return Vec::new() };
         let mut free = Vec::new();
@@ -236,7 +236,7 @@ impl FaultState {
     }
 }
 
-/// The maximum number of held frames per peer. Further frames that would be held are dropped.
+/// The maximum number of delayed frames per peer. Further frames that would be delayed are dropped.
 const HELD_FRAMES_MAX: usize = 64;
 
 #[cfg(test)]

@@ -18,8 +18,8 @@ use crate::transport::{Incoming, Transport};
 /// A [`Transport`] that runs the [`TransportHooks`] of `H`.
 pub struct HookedTransport<H>(pub H);
 
-/// The calls that a test can override. By default they are forwarded to the inner transport, but the version methods
-/// have the defaults of [`Transport`], as in a custom transport.
+/// The transport calls that a test can override. By default they are forwarded to the inner transport, except
+/// `wire_version` and `exchanges_versions`, which keep the defaults of [`Transport`], as a custom transport would.
 pub trait TransportHooks: Send + Sync + 'static {
     /// The wrapped transport.
     fn inner(&self) -> &dyn Transport;
@@ -29,7 +29,7 @@ pub trait TransportHooks: Send + Sync + 'static {
         self.inner().send(to, frame)
     }
 
-    /// Runs before a transfer, which is lost unless the result is true.
+    /// Called before each bulk transfer, which it may modify. Returning false simulates the loss of the transfer.
     fn passes_bulk(&self, _to: NodeId, _transfer: &mut Bulk) -> impl Future<Output = bool> + Send {
         async { true }
     }

@@ -18,7 +18,7 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, TryAcquireError};
 use crate::peer::Peer;
 use crate::transport::Incoming;
 
-/// Events and frames of all peers, in order of arrival.
+/// The queue of connection events and frames from all peers, in order of arrival.
 #[derive(Debug)]
 pub struct Inbox {
     shared: Arc<SharedInbox>,
@@ -36,24 +36,24 @@ pub struct FrameSender {
 /// Why [`FrameSender::offer`] dropped a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum FrameOfferError {
-    /// The consumer has not taken the earlier frames.
+    /// The peer's receive queue is full, because the consumer hasn't taken earlier frames.
     #[error("the receive queue for this peer is full")]
     Full,
-    /// Another connection of the node has taken over, or the inbox is closed.
+    /// A newer connection from the same node has replaced this one, or the inbox is closed.
     #[error(transparent)]
     Ended(#[from] ConnectionEndedError),
 }
 
-/// Another connection of the node has taken over, or the inbox is closed.
+/// The error for a connection that a newer connection from the same node has replaced, or whose inbox is closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("the connection has ended")]
 pub struct ConnectionEndedError;
 
 impl Inbox {
-    /// An empty inbox for up to `peer_bytes_max` bytes of frames per peer.
+    /// Creates an empty inbox that buffers up to `peer_bytes_max` bytes of frames per peer.
     ///
-    /// A frame counts [`FRAME_OVERHEAD_BYTES`] more than its length, so that empty frames are bounded too. A single
-    /// frame always fits.
+    /// Each frame is charged its length plus [`FRAME_OVERHEAD_BYTES`], so that the number of empty frames is limited
+    /// too. A frame of any size fits into an empty queue.
     #[must_use]
     pub fn new(peer_bytes_max: u32) -> Self {
         let state =
@@ -62,7 +62,8 @@ impl Inbox {
         Self { shared: Arc::new(SharedInbox { state: Mutex::new(state), arrived: Notify::new(), peer_bytes_max }) }
     }
 
-    /// Announces `peer` as connected, after ending a live connection of the same node.
+    /// Queues a `Connected` event for `peer`, and returns the sender for its frames. An existing connection from the
+    /// same node is ended first.
     #[must_use]
     pub fn open(&self, peer: Peer) -> FrameSender {
         let budget = Arc::new(Semaphore::new(self.shared.peer_bytes_max as usize));
@@ -187,7 +188,7 @@ struct SharedInbox {
     peer_bytes_max: u32,
 }
 
-// Each change leaves the state consistent, so it may be used after a panic.
+// Every mutation leaves the inbox consistent, so the inbox stays usable after a panic.
 impl RefUnwindSafe for SharedInbox {}
 
 #[derive(Debug)]

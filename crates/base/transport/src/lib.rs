@@ -49,7 +49,7 @@
 //! [`BULK_HEADER_BYTES_MAX`](limits::BULK_HEADER_BYTES_MAX), a bulk body
 //! [`BULK_BODY_BYTES_MAX`](limits::BULK_BODY_BYTES_MAX).
 
-// The example is also compiled into the tests, where the crate has to be known by name.
+// Lets the example, which is also compiled into this crate's tests, refer to the crate by name.
 #[cfg(test)]
 extern crate self as blockraft_transport;
 

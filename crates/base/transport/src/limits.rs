@@ -1,6 +1,6 @@
 //! The size limits of every transport. Larger frames and transfers are refused.
 
-/// The largest control frame in bytes: 4 MiB of entries, plus 64 KiB for the rest of the message.
+/// The maximum size of a control frame in bytes: 4 MiB of log entries, plus 64 KiB for the rest of the message.
 pub const FRAME_BYTES_MAX: usize = (4 << 20) + (64 << 10);
 
 /// The largest header of a bulk transfer in bytes.

@@ -20,8 +20,9 @@ use crate::policy::IdentityPolicy;
 /// A network inside the process, shared by all clones.
 ///
 /// Two endpoints are connected while both exist, at least one of them has the other as a peer
-/// ([`Transport::set_peer`](crate::Transport::set_peer), whatever the address), and the pair isn't disconnected. The
-/// network has no clock, so an endpoint whose connection was closed or refused dials again when it next sends.
+/// ([`Transport::set_peer`](crate::Transport::set_peer), whatever the address), and the pair hasn't been separated with
+/// `disconnect`. The network has no clock, so an endpoint whose connection was closed or refused dials again when it
+/// next sends.
 #[derive(Clone, Debug, Default)]
 pub struct Network {
     wiring: SharedNetworkState,
@@ -34,7 +35,8 @@ impl Network {
         Self::default()
     }
 
-    /// Starts the endpoint of `peer`, after closing a live endpoint of the same node, as a crash would.
+    /// Creates the endpoint of `peer`. If the same node already has an endpoint, that one is closed first, as if its
+    /// process had crashed.
     #[must_use]
     pub fn endpoint(&self, peer: Peer) -> Endpoint {
         Endpoint::start(self.wiring.clone(), peer, None)
@@ -44,9 +46,9 @@ impl Network {
         Endpoint::start(self.wiring.clone(), peer, Some(policy))
     }
 
-    /// An address for [`Transport::set_peer`](crate::Transport::set_peer), the same for all nodes.
+    /// Returns a placeholder address for [`Transport::set_peer`](crate::Transport::set_peer), the same for all nodes.
     ///
-    /// The network finds nodes by id.
+    /// The network routes by node id, and ignores the address.
     #[must_use]
     pub fn address(&self) -> PeerAddress {
         "in-process:1".parse().expect("a name and a port are an address")

@@ -1,4 +1,4 @@
-//! Starts a transport for a node, whose identity is known only once its directory is open.
+//! Defers starting a node's transport until the node has opened its data directory, and so knows its identity.
 
 use core::future::ready;
 use std::io;
@@ -24,11 +24,11 @@ use crate::transport::Transport;
 /// }
 /// ```
 pub trait TransportOpener: Send + 'static {
-    /// Starts a transport as `binding` describes it.
+    /// Starts a transport with the identity, address and policy in `binding`.
     ///
     /// # Errors
     ///
-    /// The transport can't start, as when its address is in use.
+    /// The transport can't start, for example because its address is in use.
     fn open(self, binding: Binding) -> impl Future<Output = io::Result<Arc<dyn Transport>>> + Send;
 }
 
@@ -41,7 +41,7 @@ pub struct Binding {
 }
 
 impl Binding {
-    /// The binding of `peer`, which the others dial at `address`.
+    /// Creates the binding of the node `peer`, which other nodes dial at `address`.
     #[must_use]
     pub fn new(peer: Peer, address: PeerAddress, policy: Arc<dyn IdentityPolicy>) -> Self {
         Self { peer, address, policy }
@@ -59,14 +59,14 @@ impl Binding {
         &self.address
     }
 
-    /// The policy to ask before a peer is reported as connected.
+    /// The policy that must admit a peer before the transport reports it as connected.
     #[must_use]
     pub fn policy(&self) -> Arc<dyn IdentityPolicy> {
         Arc::clone(&self.policy)
     }
 }
 
-/// The policy is asked inside the calls that connect two endpoints.
+/// The network checks the binding's identity policy synchronously, inside whichever call connects two endpoints.
 impl TransportOpener for Network {
     fn open(self, binding: Binding) -> impl Future<Output = io::Result<Arc<dyn Transport>>> + Send {
         let endpoint: Arc<dyn Transport> = Arc::new(self.endpoint_with_policy(binding.peer, binding.policy));

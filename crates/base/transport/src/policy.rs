@@ -21,15 +21,16 @@ pub trait IdentityPolicy: Debug + Send + Sync + 'static {
     /// [`IdentityRefusal`] closes the connection and names the reason to the other end.
     fn admit(&self, peer: Peer) -> Result<(), IdentityRefusal>;
 
-    /// Decides whether to keep an admitted `newcomer` that connected while `running`, another process with the same id
-    /// and incarnation, was connected. `running` has responded since, so this is no restart: one of the two is a copy.
+    /// Decides whether the admitted peer `newcomer` may replace `running`, a connected process with the same id and
+    /// incarnation. `running` has responded after `newcomer` connected, so this isn't a restart: one of the two runs on
+    /// a copy of the data directory.
     ///
     /// By default the newcomer replaces the other process.
     ///
     /// # Errors
     ///
-    /// [`IdentityRefusal`] closes the newcomer's connection, and `running` stays. The newcomer is told the reason if
-    /// [`admit`](Self::admit) refuses it from then on.
+    /// [`IdentityRefusal`] closes the newcomer's connection, and `running` stays connected. The newcomer is told the
+    /// reason if [`admit`](Self::admit) refuses it from then on.
     fn admit_beside(&self, newcomer: Peer, running: Peer) -> Result<(), IdentityRefusal> {
         let _replaced = (newcomer, running);
         Ok(())
@@ -39,14 +40,15 @@ pub trait IdentityPolicy: Debug + Send + Sync + 'static {
     ///
     /// The identity of `node` is authenticated. The transport dials `node` again until its address is removed.
     ///
-    /// A report of a removal stops this node's writes. Report it only if this node has dialled `node` at the address that
-    /// it was given, and again after every such dial.
+    /// Reporting `Removed` makes this node stop accepting writes. Report that reason only if this node dialled `node`
+    /// at its configured address, and report it again after every such dial.
     fn refused_by(&self, node: NodeId, reason: IdentityRefusal) {
         let _nothing_to_do = (node, reason);
     }
 
-    /// Whether to report a refusal as [`Removed`](IdentityRefusal::Removed) by this incarnation of `node`. A process with a
-    /// member's id and another data directory belongs to another group, whose removals don't count.
+    /// Whether the transport should report a [`Removed`](IdentityRefusal::Removed) refusal that comes from this
+    /// incarnation of `node`. A process with a member's id but a different data directory belongs to another group, so
+    /// its claim that this node was removed must be ignored.
     fn heeds_removal_by(&self, _node: NodeId, _incarnation: Incarnation) -> bool {
         true
     }
@@ -55,16 +57,19 @@ pub trait IdentityPolicy: Debug + Send + Sync + 'static {
 /// Why an authenticated peer is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum IdentityRefusal {
-    /// The id is known with another incarnation: its directory was wiped, or copied from an older certificate.
+    /// The peer's id is known with a different incarnation: its data directory was wiped, or was copied from one with
+    /// an older certificate.
     OtherIncarnation,
-    /// The id is known to have been removed.
+    /// The peer's id belongs to a member that was removed from the cluster.
     Removed,
-    /// Another process takes part as the same node: the refused process runs on a copy of its directory.
+    /// Another process is already running as the same node: the refused process runs on a copy of that node's data
+    /// directory.
     Superseded,
 }
 
 impl IdentityRefusal {
-    /// A peer's refusal of this node, worded for [`Transport::connect_failure`](crate::Transport::connect_failure).
+    /// Describes a peer's refusal of this node, as a phrase for
+    /// [`Transport::connect_failure`](crate::Transport::connect_failure).
     #[doc(hidden)]
     #[must_use]
     pub const fn connect_failure(self) -> &'static str {

@@ -8,15 +8,15 @@ use crate::connect_failure::ConnectFailure;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum PeerProbeOutcome {
-    /// A process has proved that it has this identity.
+    /// The process at the address responded, and authenticated with this identity.
     Reached {
-        /// The id of the process.
+        /// The node id that the process presented.
         node: NodeId,
-        /// The incarnation of its data.
+        /// The incarnation of the process's data directory.
         incarnation: Incarnation,
     },
     /// No node of this cluster responded.
     Failed(ConnectFailure),
-    /// The transport can't tell.
+    /// The transport doesn't support probing.
     Unsupported,
 }

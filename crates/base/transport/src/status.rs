@@ -1,4 +1,4 @@
-//! The state of peers and paths, for status pages and traces.
+//! The status of peers and of the network paths to them, for status pages and traces.
 
 use core::time::Duration;
 
@@ -14,17 +14,17 @@ use crate::peer::Peer;
 pub struct PeerStatus {
     /// The peer's id.
     pub node: NodeId,
-    /// The address to dial; `None` when only the peer dials.
+    /// The address at which this node dials the peer; `None` if this node only accepts the peer's connections.
     pub address: Option<PeerAddress>,
-    /// The connected peer, if any.
+    /// The peer's authenticated identity; `None` while it isn't connected.
     pub connected: Option<Peer>,
     /// Frames accepted for sending.
     pub frames_sent: u64,
     /// Frames dropped because there was no connection, or the queue was full.
     pub frames_dropped: u64,
-    /// Bytes of started bulk transfers, until arrival or failure.
+    /// The total size of the bulk transfers that have started, and have neither arrived nor failed yet.
     pub bulk_bytes_in_flight: u64,
-    /// Bulk transfers received whole by the peer.
+    /// The number of bulk transfers that the peer has received completely.
     pub bulks_sent: u64,
     /// Bulk transfers that the peer refused because its buffer was full.
     pub bulks_refused: u64,
@@ -37,7 +37,7 @@ pub struct PeerStatus {
 pub struct NetworkPathStatus {
     /// The smoothed round-trip time.
     pub round_trip: Duration,
-    /// The largest datagram that passes, in bytes.
+    /// The path MTU: the size of the largest datagram that reaches the peer, in bytes.
     pub mtu_bytes: u16,
 }
 

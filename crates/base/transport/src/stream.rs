@@ -49,11 +49,12 @@ pub async fn write_frame(writer: &mut (impl AsyncWrite + Unpin), frame: &[u8]) -
     writer.flush().await
 }
 
-/// Carries frames both ways between a stream and a connection, until either ends.
+/// Copies frames in both directions between a byte stream and a connection, until either closes.
 ///
 /// # Errors
 ///
-/// The errors of the stream; none when the connection was replaced, forgotten or closed.
+/// Any I/O error of the stream. It isn't an error if the connection is replaced or closed, or the peer's address is
+/// removed.
 pub async fn carry_frames<R>(
     reader: &mut (impl AsyncRead + Unpin),
     writer: &mut (impl AsyncWrite + Unpin),

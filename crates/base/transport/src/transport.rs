@@ -18,7 +18,8 @@ use crate::status::{CertificateExpiryTimes, PeerStatus};
 ///
 /// The *control lane* ([`send`](Self::send), [`receive`](Self::receive)) is for urgent messages: a frame is delivered
 /// now or dropped. The *bulk lane* ([`bulk`](Self::bulk), [`receive_bulk`](Self::receive_bulk)) is for large data, and
-/// waits for credit. An implementation knows nothing about Raft terms, and never retries.
+/// waits while too many bytes are in flight to the peer. An implementation knows nothing about Raft terms, and never
+/// retries.
 ///
 /// # Requirements for an implementation
 ///
@@ -55,11 +56,12 @@ pub trait Transport: Send + Sync + Debug + 'static {
 
     /// Sends a transfer on the bulk lane of `to` and resolves when the peer's transport has received it whole.
     ///
-    /// The call waits for credit while too many bytes are in flight to the peer, for as long as the peer's consumer is
-    /// slow, so put a deadline around it. Transfers may arrive in any order. A received transfer is not yet processed,
-    /// let alone durable: only the peer's own response confirms that.
+    /// The call waits while too many bytes are in flight to the peer, for as long as the peer's consumer is slow, so
+    /// put a deadline around it. Transfers may arrive in any order. A received transfer is not yet processed, let alone
+    /// durable: only the peer's own response confirms that.
     ///
-    /// Cancellation: dropping the future gives the credit back; the transfer has then arrived whole or never will.
+    /// Cancellation: dropping the future releases the transfer's share of the limit on bytes in flight; the transfer
+    /// then arrives completely or not at all.
     ///
     /// # Errors
     ///
@@ -83,25 +85,27 @@ pub trait Transport: Send + Sync + Debug + 'static {
     /// All peers with an address or a connection, sorted by id.
     fn peers(&self) -> Vec<PeerStatus>;
 
-    /// The newest version of the messages above the transport that both this node and `peer` speak.
+    /// Returns the newest version of the node-to-node message protocol that both this node and `peer` support.
     ///
-    /// Without an exchange of versions between the ends, a transport keeps the default of 1. The node then asks
-    /// the peer itself.
+    /// A transport that doesn't exchange versions with its peers keeps the default of 1. The node then asks the peer
+    /// for its version with a message of its own.
     fn wire_version(&self, _peer: NodeId) -> u16 {
         1
     }
 
-    /// Whether a [`wire_version`](Self::wire_version) of 1 comes from an exchange, so that the node need not ask the peer.
+    /// Whether this transport exchanges versions with its peers. If so, a [`wire_version`](Self::wire_version) of 1 is
+    /// the negotiated version rather than the default, and the node need not ask the peer.
     ///
-    /// A wrapper passes both methods through.
+    /// A wrapper must forward both methods.
     fn exchanges_versions(&self) -> bool {
         false
     }
 
     /// About how many bytes have reached `peer` on the bulk lane, including parts of unfinished transfers.
     ///
-    /// Only increases are meaningful: the count may restart with each connection. With the default of 0, clients don't
-    /// wait beyond their time limit for a slow transfer between nodes.
+    /// Only increases are meaningful: the count may restart with each connection. Nodes use the count to show clients
+    /// that a slow transfer between nodes is making progress. With the default of 0, clients don't wait beyond their
+    /// timeout for such a transfer.
     fn bulk_bytes_delivered(&self, _peer: NodeId) -> u64 {
         0
     }
@@ -153,6 +157,6 @@ pub enum Incoming {
         /// The frame, as given to `send`.
         frame: Bytes,
     },
-    /// The peer is gone; frames on their way to it are lost.
+    /// The peer has disconnected; frames that were in transit to it are lost.
     Disconnected(NodeId),
 }

@@ -33,15 +33,15 @@ impl ChainDigest {
         Self(hash.digest128().to_le_bytes())
     }
 
-    /// The digest of the next entry.
+    /// Computes the chain digest of the entry that follows the one with this digest.
     #[inline(always)]
     #[must_use]
     pub fn extended(self, position: Position, kind: &EntryKind, body_bytes: u32, body_digest: BodyDigest) -> Self {
         Self(self.next(position, kind, body_bytes, body_digest).to_le_bytes())
     }
 
-    /// The digest of the next entry as a number, which is returned in registers. An array is written in two halves, and
-    /// reading it as a whole stalls the processor.
+    /// Computes the next entry's chain digest. It returns a `u128` for speed, because that stays in registers: an array
+    /// would be written to memory in two halves, and reading it back in one load stalls the processor.
     #[inline]
     fn next(self, position: Position, kind: &EntryKind, body_bytes: u32, body_digest: BodyDigest) -> u128 {
         let tag = match kind {
@@ -51,7 +51,8 @@ impl ChainDigest {
                 return self.extended_by_membership(position, membership, body_bytes, body_digest);
             }
         };
-        // Every entry is hashed several times. With all lengths known to the compiler, the hash has no branches.
+        // Hash one fixed-size buffer, so that the compiler can remove the hash function's branches on length. This is a
+        // hot path: every entry is hashed several times.
         let mut input = [0; 53];
         input[..16].copy_from_slice(&self.0);
         input[16..24].copy_from_slice(&position.term.0.to_le_bytes());
@@ -81,7 +82,7 @@ impl ChainDigest {
         hash.digest128()
     }
 
-    /// The 16 bytes.
+    /// Returns the digest as 16 bytes.
     #[must_use]
     pub const fn as_bytes(&self) -> &[u8; 16] {
         &self.0

@@ -13,14 +13,14 @@ use xxhash_rust::xxh3::xxh3_128;
 pub struct BodyDigest([u8; 16]);
 
 impl BodyDigest {
-    /// Digests `body`.
+    /// Computes the digest of an entry's `body`.
     #[inline]
     #[must_use]
     pub fn of(body: &[u8]) -> Self {
         Self(xxh3_128(body).to_le_bytes())
     }
 
-    /// The 16 bytes.
+    /// Returns the digest as 16 bytes.
     #[must_use]
     pub const fn as_bytes(&self) -> &[u8; 16] {
         &self.0

@@ -8,10 +8,11 @@ use crate::digest::BodyDigest;
 use crate::kind::EntryKind;
 use crate::position::Position;
 
-/// The part of an entry seen by consensus: only the size and digest of the body.
+/// The metadata (or "head") of a log entry: all that consensus sees. It has the size and digest of the body, but not
+/// the body itself.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct EntryMetadata {
-    /// Term and index.
+    /// The entry's term and index.
     pub position: Position,
     /// The purpose of the entry.
     pub kind: EntryKind,
@@ -23,18 +24,18 @@ pub struct EntryMetadata {
     pub chain: ChainDigest,
 }
 
-/// An entry as stored and sent.
+/// A complete log entry, with metadata and body, as it is stored and sent to peers.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[doc(alias = "LogEntry")]
 pub struct Entry {
-    /// The part seen by consensus.
+    /// The entry's metadata, which is all that consensus reads.
     pub head: EntryMetadata,
-    /// The part seen by the state machine. Empty unless `head.kind` is [`EntryKind::Command`].
+    /// The command bytes, which only the state machine reads. Empty unless `head.kind` is [`EntryKind::Command`].
     pub body: Bytes,
 }
 
 impl EntryMetadata {
-    /// Creates the head of the entry after the entry with the chain digest `previous`.
+    /// Creates the metadata of a new entry. `previous` is the chain digest of the preceding entry.
     #[inline]
     #[must_use]
     pub fn chained(
@@ -48,7 +49,7 @@ impl EntryMetadata {
         Self { position, kind, body_bytes, body_digest, chain }
     }
 
-    /// Whether the chain digest is correct for an entry after `previous`.
+    /// Whether this entry's chain digest is valid, given the chain digest `previous` of the preceding entry.
     #[inline]
     #[must_use]
     pub fn follows(&self, previous: ChainDigest) -> bool {

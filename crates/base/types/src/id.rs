@@ -24,7 +24,7 @@ pub struct ClusterId([u8; 16]);
 
 /// The id of a formatted data directory: 16 random bytes drawn when the directory was created.
 ///
-/// A node whose directory was wiped comes back with another incarnation and isn't a member any more: the node has
+/// A node whose directory was wiped restarts with a different incarnation and isn't a member any more: the node has
 /// forgotten its votes, and must not vote again.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Incarnation([u8; 16]);
@@ -36,13 +36,13 @@ pub struct BootNonce(pub u64);
 
 /// Identifies a request to another node, so that only the process that sent the request accepts the response.
 ///
-/// A counter alone isn't enough: a late response to ticket 5 of the last boot would be taken for the response to ticket
-/// 5 of the current boot.
+/// A counter alone isn't enough: a late response to request 5 of the process's previous run would be mistaken for the
+/// response to request 5 of the current run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RemoteRequestId {
-    /// The requester's data directory.
+    /// The incarnation of the requester's data directory.
     pub incarnation: Incarnation,
-    /// The run of the requester's process.
+    /// Identifies the current run of the requester's process.
     pub boot: BootNonce,
     /// The number of the request within that run.
     pub counter: u64,
@@ -81,7 +81,7 @@ macro_rules! random_id {
                 Self(bytes)
             }
 
-            /// The 16 bytes.
+            /// Returns the id as 16 bytes.
             #[must_use]
             pub const fn as_bytes(&self) -> &[u8; 16] {
                 &self.0

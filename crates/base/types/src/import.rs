@@ -1,7 +1,7 @@
 //! The identifiers of imports.
 //!
 //! A client that uploads a DAG first opens an import through the log. While an import is open, no garbage is collected,
-//! so blocks found in the store remain until a pin holds them.
+//! so blocks found in the store aren't removed before the client has pinned them.
 
 use core::fmt;
 
@@ -9,12 +9,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::position::LogIndex;
 
-/// An import, identified by the command that opened it.
+/// The id of an import: the place in the log of the command that opened it.
 ///
-/// The log never repeats an id.
+/// Ids are therefore never reused.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ImportId {
-    /// The entry with the opening command.
+    /// The index of the log entry with the command that opened the import.
     pub opened: LogIndex,
     /// The position of the command in the entry, counted from 0.
     pub number: u32,

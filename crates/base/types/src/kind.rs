@@ -11,7 +11,7 @@ use crate::membership::Membership;
 pub enum EntryKind {
     /// The no-op appended by every new leader in order to commit earlier entries (Raft paper, section 8).
     Blank,
-    /// A body for the state machine.
+    /// An entry whose body is passed to the state machine.
     Command,
     /// A configuration, which takes effect as soon as it is appended. The body is empty.
     Membership(Box<Membership>),

@@ -28,12 +28,12 @@ pub struct Membership {
     /// lower id was removed, or can never become a member.
     pub removed_through: Option<NodeId>,
     /// The addresses of members: text of at most [`ADDRESS_BYTES_MAX`] bytes, never read by consensus. A member without
-    /// an entry is reached at the address that its peers were given when they were formatted.
+    /// an entry is reached at the address that its peers were given when their data directories were created.
     pub addresses: BTreeMap<NodeId, String>,
 }
 
 impl Membership {
-    /// A configuration of voters alone.
+    /// Creates a configuration with these voters and no learners.
     #[must_use]
     pub fn of_voters(voters: impl IntoIterator<Item = (NodeId, Incarnation)>) -> Self {
         Self { voters: voters.into_iter().collect(), ..Self::default() }
@@ -45,7 +45,7 @@ impl Membership {
         !self.outgoing.is_empty()
     }
 
-    /// Whether `node` is counted in elections and commitment, in either half.
+    /// Whether `node` counts in elections and commitment, as an incoming or an outgoing voter.
     #[must_use]
     pub fn is_voter(&self, node: NodeId) -> bool {
         self.voters.contains_key(&node) || self.outgoing.contains_key(&node)
@@ -66,7 +66,7 @@ impl Membership {
         NodeId(highest.max().map_or(1, |highest| highest.0.saturating_add(1)))
     }
 
-    /// Every member once, sorted by id.
+    /// Iterates over all voters and learners, sorted by id and without duplicates.
     pub fn members(&self) -> impl Iterator<Item = (NodeId, Incarnation)> + '_ {
         let mut all: BTreeMap<NodeId, Incarnation> = self.learners.clone();
         all.extend(&self.outgoing);
@@ -81,7 +81,7 @@ impl Membership {
         halves.into_iter().find_map(|half| half.get(&node).copied())
     }
 
-    /// A digest over [`encode`](Self::encode).
+    /// Computes the digest of the bytes that [`encode`](Self::encode) returns.
     #[must_use]
     pub fn digest(&self) -> BodyDigest {
         BodyDigest::of(&self.encode())
@@ -99,7 +99,8 @@ impl Membership {
                 bytes.extend_from_slice(incarnation.as_bytes());
             }
         }
-        // Without a removed id and without addresses, the encoding equals the original format, which had neither field.
+        // Write the removed id and the addresses only if either is set, so that other memberships keep the original
+        // encoding, which had neither field.
         if self.removed_through.is_some() || !self.addresses.is_empty() {
             number(&mut bytes, self.removed_through.map_or(0, |node| node.0));
             for (node, address) in &self.addresses {
@@ -111,11 +112,11 @@ impl Membership {
         bytes
     }
 
-    /// Decodes the output of [`encode`](Self::encode), to the last byte.
+    /// Decodes the output of [`encode`](Self::encode). Trailing bytes are an error.
     ///
     /// # Errors
     ///
-    /// [`DecodeMembershipError`] for any other bytes; no count in the bytes is trusted.
+    /// [`DecodeMembershipError`] for any other input. Element counts in the input aren't trusted.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeMembershipError> {
         let mut rest = bytes;
         let mut half = || {

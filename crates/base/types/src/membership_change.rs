@@ -15,12 +15,12 @@ use crate::position::LogIndex;
 /// Every change is safe to repeat: a change that is already in effect succeeds and changes nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum MembershipChange {
-    /// Adds a node as a learner, which receives the log but isn't counted. An existing member keeps its role, and gets
-    /// the new address if the address differs.
+    /// Adds a node as a learner, which receives the log but doesn't count towards a quorum. An existing member keeps
+    /// its role, and gets the new address if the address differs.
     AddLearner {
         /// A new id, never used before: see [`Membership::next_id`](crate::Membership::next_id).
         node: NodeId,
-        /// The node's data directory.
+        /// The incarnation of the node's data directory.
         incarnation: Incarnation,
         /// The node's address, unless already known to the peers. At most
         /// [`ADDRESS_BYTES_MAX`](crate::membership::ADDRESS_BYTES_MAX) bytes.
@@ -65,7 +65,7 @@ pub enum MembershipChangeRefusal {
         /// The index of the other change's latest entry.
         index: LogIndex,
     },
-    /// The id is a member under another incarnation.
+    /// A member with this id exists, but has a different incarnation.
     #[error("node {node} is a member with a different data directory (incarnation mismatch)")]
     OtherIncarnation {
         /// The id.
@@ -82,7 +82,7 @@ pub enum MembershipChangeRefusal {
     /// The address is too long.
     #[error("the address of node {node} is too long")]
     AddressTooLong {
-        /// The node with the address.
+        /// The node whose address is too long.
         node: NodeId,
     },
     /// The id doesn't belong to a current or former member.
@@ -102,9 +102,9 @@ pub enum MembershipChangeRefusal {
     NotCaughtUp {
         /// The learner.
         node: NodeId,
-        /// The learner's last index, payloads included.
+        /// The last log index up to which the learner has both the entries and their payloads.
         match_index: LogIndex,
-        /// The required index.
+        /// The index that the learner must reach before it can be promoted.
         needed: LogIndex,
     },
     /// No voter would be left.

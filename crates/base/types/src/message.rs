@@ -1,7 +1,8 @@
 //! The messages between members: a struct for each request and each reply.
 //!
 //! The names are those of the Raft paper's figure 2 and of the thesis. Every reply carries the term and, if needed, the
-//! stream or the campaign of the request, so that the sender of the request can drop outdated replies.
+//! replication stream number or the campaign number of the request, so that the sender of the request can drop outdated
+//! replies.
 
 use alloc::vec::Vec;
 
@@ -34,7 +35,7 @@ pub enum Message {
     InstallSnapshotReply(InstallSnapshotReply),
 }
 
-/// The round of an election (thesis 9.6).
+/// The phase of an election: pre-vote or real vote (Raft thesis, section 9.6).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum ElectionPhase {
     /// "Would you vote for me in this term?" Changes no member's term or vote.
@@ -46,24 +47,25 @@ pub enum ElectionPhase {
 /// Why a member campaigns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum CampaignReason {
-    /// The member hasn't heard from a leader for an election timeout. Members in contact with a leader refuse.
+    /// The member hasn't heard from a leader for an election timeout. Members that are in contact with a leader refuse
+    /// their vote.
     Timeout,
     /// The leader asked for the campaign with [`TimeoutNow`]; members vote even while in contact with the leader.
     Transfer,
 }
 
-/// The number of a campaign since the candidate's start, so that late responses can't count for a newer campaign.
+/// Numbers a candidate's election attempts since it started, so that a late vote can't be counted for a newer attempt.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct CampaignId(pub u64);
 
-/// RequestVote (Raft paper, section 5.2), for both ballots.
+/// RequestVote (Raft paper, section 5.2), used for both pre-votes and real votes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct RequestVote {
     /// The requested term: the candidate's own term, or for a pre-vote the next term.
     pub term: Term,
-    /// The round of the election.
+    /// Whether this asks for a pre-vote or a real vote.
     pub ballot: ElectionPhase,
-    /// The candidate's campaign.
+    /// The number of the candidate's election attempt, which the response repeats.
     pub campaign: CampaignId,
     /// The reason for the campaign.
     pub reason: CampaignReason,
@@ -85,9 +87,9 @@ pub enum VoteVerdict {
 pub struct RequestVoteReply {
     /// The requested term if the vote is granted; otherwise the voter's own term, which may be higher or lower.
     pub term: Term,
-    /// The round of the request.
+    /// Whether the request was for a pre-vote or a real vote.
     pub ballot: ElectionPhase,
-    /// The campaign of the request.
+    /// The number of the election attempt, copied from the request.
     pub campaign: CampaignId,
     /// Whether the vote is granted.
     pub verdict: VoteVerdict,
@@ -107,15 +109,17 @@ pub struct ReplicationStreamEpoch(pub u64);
 pub struct AppendEntries {
     /// The leader's term.
     pub term: Term,
-    /// The replication stream of the message.
+    /// The number of the leader's current replication stream to this follower, which the response repeats.
     pub stream: ReplicationStreamEpoch,
     /// The position of the entry before the first entry in `heads`.
     pub prev: Position,
     /// The chain digest of the entry at `prev`.
     pub prev_chain: ChainDigest,
-    /// The heads of the entries, contiguous from `prev.index + 1`; none in a bare probe.
+    /// The metadata of the entries, contiguous from `prev.index + 1`; empty if the message only probes whether the logs
+    /// match.
     pub heads: Vec<EntryMetadata>,
-    /// The leader's commit index. The receiver limits the value to the last entry proved by this message.
+    /// The leader's commit index. The follower caps it at the last entry that this message shows to match the leader's
+    /// log.
     pub leader_commit: LogIndex,
 }
 
@@ -133,7 +137,8 @@ pub struct ConflictHint {
 /// The result of an [`AppendEntries`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum AppendVerdict {
-    /// The follower's log agrees with the leader's up to `match_index`, durably. Cumulative within a stream.
+    /// The follower's log agrees with the leader's up to `match_index`, durably. This also acknowledges all earlier
+    /// requests of the same replication stream.
     Matched {
         /// `prev.index` plus the number of entries in the request, never the follower's own last index.
         match_index: LogIndex,
@@ -142,7 +147,7 @@ pub enum AppendVerdict {
     Conflict {
         /// The refused `prev.index`.
         prev_index: LogIndex,
-        /// Where to try next.
+        /// Helps the leader choose the next index to probe.
         hint: ConflictHint,
     },
 }
@@ -150,31 +155,33 @@ pub enum AppendVerdict {
 /// The response to [`AppendEntries`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct AppendEntriesReply {
-    /// The follower's term; higher than the request's when the sender is a former leader.
+    /// The follower's term; higher than the request's if the request came from a deposed leader.
     pub term: Term,
-    /// The stream of the request.
+    /// The replication stream number, copied from the request.
     pub stream: ReplicationStreamEpoch,
     /// Whether the logs match.
     pub verdict: AppendVerdict,
 }
 
-/// The number of a leader's confirmation round in its term.
+/// Numbers the heartbeat rounds with which a leader confirms that it still leads, for linearizable reads (Raft thesis,
+/// section 6.4). The numbers apply within one term.
 ///
-/// A response confirms the named round and all earlier rounds, never a later round (thesis 6.4).
+/// A response confirms its own round and all earlier rounds, never a later one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ReadRound(pub u64);
 
 /// A leader's heartbeat.
 ///
-/// It checks no log position, and can overtake an append held back by the follower.
+/// Unlike an AppendEntries it doesn't check that the logs match, so a follower can process it while an earlier append
+/// is still waiting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Heartbeat {
     /// The leader's term.
     pub term: Term,
-    /// The newest confirmation round.
+    /// The leader's newest round of leadership confirmation for reads, which the response repeats.
     pub round: ReadRound,
-    /// The minimum of the follower's known match index and the leader's commit index: never more than the follower
-    /// proved.
+    /// The leader's commit index, capped at the follower's match index, so that the follower commits only entries known
+    /// to match the leader's.
     pub commit: LogIndex,
     /// The index up to which every member is known to hold the log durably. The log may be compacted up to this index.
     pub held_by_all: LogIndex,
@@ -185,10 +192,10 @@ pub struct Heartbeat {
 pub struct HeartbeatReply {
     /// The follower's term.
     pub term: Term,
-    /// The confirmed round.
+    /// The round of leadership confirmation, copied from the heartbeat.
     pub round: ReadRound,
-    /// Set while the follower holds back an append because the payload of this entry isn't durable there yet: the
-    /// leader must not send the entry again.
+    /// The index of an entry that the follower has received, but won't append until the entry's payload is durable on
+    /// the follower. The leader must not send the entry again.
     pub waiting_for: Option<LogIndex>,
     /// The last durable index of the follower's log.
     pub last_durable: LogIndex,
@@ -203,18 +210,18 @@ pub struct TimeoutNow {
     pub last: Position,
 }
 
-/// InstallSnapshot (Raft paper, section 7) as an offer.
+/// InstallSnapshot (Raft paper, section 7), except that the message only offers a snapshot and contains no data.
 ///
-/// The state is far too large for a message, so the follower fetches the state separately and responds when it is
-/// durable. Repeated with every heartbeat until then.
+/// The state is far too large for a message, so the follower fetches it separately and responds once it is durable.
+/// Until then, the leader repeats the offer with every heartbeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct InstallSnapshot {
     /// The leader's term.
     pub term: Term,
-    /// The replication stream of the message.
+    /// The number of the leader's current replication stream to this follower, which the response repeats.
     pub stream: ReplicationStreamEpoch,
-    /// The last entry the leader can't send any more. The entry is committed; a snapshot of this or any later entry is
-    /// sufficient.
+    /// The newest entry that the leader can no longer send from its log. The entry is committed; a snapshot at this or
+    /// any later entry is sufficient.
     pub least: Position,
     /// The chain digest of the entry at `least`.
     pub least_chain: ChainDigest,
@@ -223,9 +230,9 @@ pub struct InstallSnapshot {
 /// The response to [`InstallSnapshot`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct InstallSnapshotReply {
-    /// The follower's term; higher than the request's when the sender is a former leader.
+    /// The follower's term; higher than the request's if the request came from a deposed leader.
     pub term: Term,
-    /// The stream of the request.
+    /// The replication stream number, copied from the request.
     pub stream: ReplicationStreamEpoch,
     /// The last committed entry covered durably by the follower's snapshot and log.
     pub last: Position,
@@ -248,7 +255,7 @@ impl Message {
         }
     }
 
-    /// The paper's name of the message, for traces.
+    /// The name of the message type, as in the Raft paper, for traces.
     #[must_use]
     pub const fn name(&self) -> &'static str {
         match self {

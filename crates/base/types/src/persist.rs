@@ -1,19 +1,21 @@
-//! The proof that a batch is durable: the log store takes a ticket and returns a receipt.
+//! Proofs of durability: the log store gets a ticket with each write batch, and exchanges it for a receipt once the
+//! batch is durable.
 //!
-//! The types enforce "persist before reply": data that must wait for the disk is sealed, and the seal opens only with
-//! the receipt returned by redeeming the batch's ticket.
+//! These types enforce "persist before reply": data that must wait for the disk can be accessed only with the batch's
+//! receipt.
 
 use serde::{Deserialize, Serialize};
 
 use crate::id::GroupId;
 
-/// The number of a persist batch, counted up from 1 by each group's core since its start.
+/// The sequence number of a batch of log writes. Each group's Raft core numbers its batches from 1 after every start.
 ///
 /// Batches of a group become durable in ascending order, so a receipt covers all earlier batches.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct PersistBatchNumber(pub u64);
 
-/// The ticket for a batch, passed to the log store.
+/// A token that is passed to the log store with a write batch. The store exchanges it for a receipt once the batch is
+/// durable.
 ///
 /// Tickets can't be copied: a batch has exactly one receipt.
 #[derive(Debug, PartialEq, Eq, Hash)]
@@ -33,7 +35,7 @@ pub struct PersistReceipt {
 impl PersistTicket {
     /// Creates the ticket for a batch.
     ///
-    /// Only the core calls this function, never a log store.
+    /// Only the Raft core calls this function, never a log store.
     pub const fn new(group: GroupId, number: PersistBatchNumber) -> Self {
         Self { group, number }
     }

@@ -27,9 +27,9 @@ pub struct Position {
 }
 
 impl Term {
-    /// The next term, requested by a campaign.
+    /// Returns the next term, in which a candidate asks for votes.
     ///
-    /// Saturates: 2^64 terms are never reached honestly, and a hostile `u64::MAX` must not wrap to zero.
+    /// Saturates: correct members never reach 2^64 terms, and a `u64::MAX` from a hostile peer must not wrap to zero.
     #[must_use]
     pub const fn next(self) -> Self {
         Self(self.0.saturating_add(1))
@@ -52,7 +52,7 @@ impl LogIndex {
         Self(self.0.saturating_sub(1))
     }
 
-    /// The index `entries` further on, saturating.
+    /// Adds `entries` to this index, saturating at the maximum.
     #[must_use]
     pub const fn plus(self, entries: u64) -> Self {
         Self(self.0.saturating_add(entries))

@@ -23,7 +23,7 @@ use crate::session::{PENDING_COMMANDS_MAX, RequestId, SessionId, SessionSequence
 pub struct RequestSequencer {
     session: SessionId,
     next: SessionSequenceNumber,
-    /// The first number of each open batch.
+    /// The first sequence number of each batch that has begun and not yet ended.
     open: BTreeSet<SessionSequenceNumber>,
 }
 
@@ -40,7 +40,7 @@ impl RequestSequencer {
         self.session
     }
 
-    /// Begins a batch of `commands`, at least one, and returns the number of the first.
+    /// Reserves sequence numbers for a batch of `commands` commands (at least one), and returns the first number.
     ///
     /// Returns `None` if more than [`PENDING_COMMANDS_MAX`] numbers would lie between the first pending command and the
     /// end of the batch. A batch longer than that limit can therefore never begin.
@@ -55,7 +55,7 @@ impl RequestSequencer {
         Some(first)
     }
 
-    /// The request id of the first command of an open batch, for sending now.
+    /// Returns the request id of the first command of the pending batch that starts at `first`.
     ///
     /// The batch may be sent repeatedly; call this function each time so that the id reports which responses have
     /// arrived since.
@@ -64,7 +64,7 @@ impl RequestSequencer {
         RequestId { session: self.session, sequence: first, first_unanswered: self.first_pending().min(first) }
     }
 
-    /// Ends a batch: the outcomes are known or not wanted any more.
+    /// Marks the batch that starts at `first` as finished, because its outcomes have arrived or are no longer wanted.
     ///
     /// Once a later command of the session is executed, any command of this batch that hasn't been executed yet never
     /// will be.

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[doc(alias = "NodeState")]
 pub enum Role {
-    /// A member that receives the log but isn't counted.
+    /// A member that receives the log but doesn't count towards a quorum.
     Learner,
     /// A voter that accepts entries from a leader.
     Follower,

@@ -9,12 +9,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::position::LogIndex;
 
-/// A session, identified by the command that opened it.
+/// The id of a client session: the place in the log of the command that opened it.
 ///
-/// The log never repeats an id.
+/// Ids are therefore never reused.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct SessionId {
-    /// The entry with the opening command.
+    /// The index of the log entry with the command that opened the session.
     pub opened: LogIndex,
     /// The position of the command in the entry, counted from 0.
     pub number: u32,
@@ -33,15 +33,15 @@ pub struct RequestId {
     pub session: SessionId,
     /// The number of the command.
     pub sequence: SessionSequenceNumber,
-    /// The first command still waiting for an outcome. The client has received or given up all earlier outcomes, so
-    /// earlier commands are never executed any more. At most `sequence`.
+    /// The session's oldest command whose outcome the client still awaits; at most `sequence`. The client has received
+    /// or abandoned all earlier outcomes, so earlier commands will no longer be executed.
     pub first_unanswered: SessionSequenceNumber,
 }
 
 impl SessionSequenceNumber {
-    /// This number plus `further`.
+    /// Adds `further` to this sequence number.
     ///
-    /// Saturates: no client counts that far, and a hostile `u64::MAX` must not wrap.
+    /// Saturates: no real client reaches the maximum, and a `u64::MAX` from a hostile client must not wrap.
     #[must_use]
     pub const fn plus(self, further: u64) -> Self {
         Self(self.0.saturating_add(further))

@@ -216,7 +216,7 @@ async fn save_cache(cache: Option<FileCache>, output: &Output) {
     }
 }
 
-/// The bytes of all files below `paths`; unknown with standard input or a pipe.
+/// Returns the total size in bytes of all files below `paths`, or `None` if one of them is standard input or a pipe.
 async fn total_bytes(paths: &[PathBuf], options: TreeOptions) -> Result<Option<u64>, CommandError> {
     let mut total = Some(0);
     for path in paths {
@@ -240,7 +240,7 @@ async fn add(
             let metadata = options.stored_metadata(Metadata::NONE);
             let file = add_file_with(&sink, tokio::io::stdin(), options.unixfs_options(), metadata).await;
             let file = file.map_err(|error| CommandError::failed("reading standard input", &error))?;
-            // The CID is the name, as in Kubo.
+            // Standard input has no file name, so use its CID as the name, as Kubo does.
             let name = Bytes::from(file.cid.to_string());
             tree.insert_file(name.clone(), file).await.map_err(failure)?;
             name

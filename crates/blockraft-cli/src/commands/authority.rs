@@ -91,7 +91,7 @@ pub(crate) async fn run(command: AuthorityCommand, output: &mut Output) -> Resul
     Ok(CliExitCode::Done)
 }
 
-/// Checks that the user's own client certificate doesn't need the old authority.
+/// Checks that the user's own client certificate was issued by the new certificate authority (CA), not the old one.
 fn check_client(dir: &CaDirectory, connection: &ConnectionArguments) -> Result<(), CommandError> {
     if dir.authority().has_issued(&connection.credentials()?) {
         return Ok(());
@@ -101,7 +101,7 @@ fn check_client(dir: &CaDirectory, connection: &ConnectionArguments) -> Result<(
     Err(CommandError::new(CliExitCode::Failed, message).hint(hint))
 }
 
-/// Checks that every member can do without the old authority.
+/// Checks that every member is reachable, and no longer depends on the old certificate authority (CA).
 async fn check_members(dir: &CaDirectory, connection: &ConnectionArguments) -> Result<(), CommandError> {
     let shown = dir.authority().without_predecessor(&connection.credentials()?);
     let client = connection.connect().await?;
@@ -122,7 +122,7 @@ async fn check_members(dir: &CaDirectory, connection: &ConnectionArguments) -> R
     Err(CommandError::new(CliExitCode::Failed, message).hint(hint))
 }
 
-/// Checks that member and client accept each other without the old authority.
+/// Connects to `member` to check that it and this client accept each other's certificates without the old CA.
 async fn meet(member: &MemberAddress, shown: &Credentials, cluster: ClusterId) -> Result<(), String> {
     let failed = |why: &str| format!("node {}: {why}", member.node);
     let connected = ClientConnection::connect(&member.address, shown, cluster).await;
@@ -130,7 +130,8 @@ async fn meet(member: &MemberAddress, shown: &Credentials, cluster: ClusterId) -
     if connection.node() != member.node {
         return Err(failed(&format!("node {} responds at {}", connection.node(), member.address)));
     }
-    // The member checks the client's certificate last, and reports the result over the connection.
+    // Connecting doesn't prove that the member accepts the client's certificate, since it checks that last. Wait for
+    // its result.
     let proven = connection.prove().await;
     connection.close().await;
     proven.map_err(|error| failed(&format!("presenting a certificate of the new CA: {}", causes(&error))))

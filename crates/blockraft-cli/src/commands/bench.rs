@@ -89,7 +89,7 @@ pub(crate) async fn run(arguments: BenchArguments, output: &mut Output) -> Resul
     Ok(if left > 0 || put.failed + got.failed > 0 { CliExitCode::Failed } else { CliExitCode::Done })
 }
 
-/// Connects a client to every reachable member, to spread the load like many clients with randomly chosen members.
+/// Connects one client per reachable member, to spread the load as many clients would that each pick a random member.
 /// The first client may still send its small puts to the leader.
 ///
 /// If the user named a node, connects a single client.
@@ -116,7 +116,8 @@ async fn put_times(clients: &[Client], nodes: &[NodeId]) -> BTreeMap<NodeId, Put
     responses.filter_map(|(node, times)| Some((node, times.ok()??))).collect()
 }
 
-/// The stage times between two reports, for nodes in both reports.
+/// Computes each node's latency histograms per put stage for the interval between two reports. Nodes missing from
+/// either report are left out.
 fn since(
     before: &BTreeMap<NodeId, PutStageLatencies>,
     after: &BTreeMap<NodeId, PutStageLatencies>,
@@ -188,7 +189,7 @@ fn parse_block_size(text: &str) -> Result<usize, String> {
     }
 }
 
-/// The longest block that every cluster accepts.
+/// The maximum block size for the benchmark, in bytes: the largest that every cluster accepts.
 const BLOCK_BYTES_MAX: usize = 2 << 20;
 
 /// How many blocks one run puts at most.

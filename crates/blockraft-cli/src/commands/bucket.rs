@@ -152,7 +152,8 @@ async fn move_to(client: &Client, arguments: MoveArguments, output: &mut Output)
     let MoveArguments { target, accept_data_loss, pause_first, .. } = arguments;
     let attempt = "moving to the copy";
     let (_, before) = ask(client, attempt, &BucketOperation::Status).await?;
-    // The user may give the address of the copied prefix itself, as for the copying tool, instead of its parent.
+    // The nodes expect the parent address of the copied prefix. Also accept the prefix's own address, which the user
+    // gave to the copying tool, by stripping its last segment.
     let name = before.folder.rsplit_once('/').map(|(_, name)| name);
     let above = name.and_then(|name| target.strip_suffix(name)).filter(|above| above.ends_with('/'));
     let target = above.and_then(|above| parse_target(above).ok()).unwrap_or(target);
@@ -182,7 +183,8 @@ async fn move_to(client: &Client, arguments: MoveArguments, output: &mut Output)
     output.line(escaped(&status.folder), || json!({ "folder": status.folder }))
 }
 
-/// Warns of the bucket's problems after a failure whose response can't express such a cause.
+/// Warns of any problems with the cluster's bucket. Called after a failed request whose error can't say that the bucket
+/// was the cause.
 pub(crate) async fn warn_of_problems(client: &Client, output: &Output) {
     let nodes = client.status_all().await;
     let buckets = buckets(client, &nodes).await;
@@ -209,7 +211,7 @@ async fn check_absent(client: &Client, cids: &[Cid], output: &mut Output) -> Res
     Err(CommandError::new(exit, "the purge wasn't started").hint(hint))
 }
 
-/// Normalises the address, since the nodes compare addresses as strings.
+/// Parses a bucket or directory address and normalises it, since the nodes compare addresses as strings.
 pub(crate) fn parse_target(text: &str) -> Result<String, String> {
     let target = value_parsers::target(text)?;
     let address = target.to_string();

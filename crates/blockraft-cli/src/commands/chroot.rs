@@ -47,7 +47,7 @@ pub(crate) async fn run(arguments: ChrootArguments, output: &mut Output) -> Resu
     Ok(CliExitCode::Done)
 }
 
-/// Returns the previous root and the new one.
+/// Replaces the root directory of MFS, and returns the previous root and the new one.
 async fn replace(client: &Client, root: Option<Cid>) -> Result<(Option<Cid>, Cid), CommandError> {
     let root = checked_root(client, root).await.map_err(|error| file_failure("preparing the new root", &error))?;
     for _ in 0..ATTEMPTS_MAX {

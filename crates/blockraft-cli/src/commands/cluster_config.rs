@@ -75,7 +75,8 @@ pub(crate) async fn run(command: &ClusterCommand, output: &mut Output) -> Result
 
 async fn set(client: &Client, key: &str, value: &str, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let value = if is_denylist(key) { read_list(value)? } else { value.to_owned() };
-    // A failed download or an unset shell variable must not clear a denylist, or remove all sites.
+    // Reject an empty value, so that a failed download or an unset shell variable can't clear a denylist or remove all
+    // sites.
     if value.trim().is_empty() {
         let hint = format!("`blockraft config unset {key}` removes the cluster's value");
         return Err(CommandError::usage("the value is empty").hint(hint));
@@ -108,7 +109,7 @@ async fn replace_denylist(client: &Client, key: &str, list: &str, output: &Outpu
 async fn current_denylist(client: &Client, key: &str) -> Result<Option<Denylist>, CommandError> {
     match cluster_settings::get(client, key).await {
         Err(ClusterSettingError::Cluster(error)) => Err(pin::failure(&error)),
-        // A damaged list must stay replaceable and removable.
+        // Treat a damaged denylist as absent, so that the user can still replace or remove it.
         list => Ok(list.ok().flatten().and_then(|list| list.parse().ok())),
     }
 }
@@ -120,7 +121,8 @@ fn warn_of_lifted_takedowns(lifted: Option<usize>, advice: &str, output: &Output
 }
 
 async fn warn_of_ineffective_rules(client: &Client, key: &str, rules: &str, output: &Output) {
-    // Only exception rules depend on the rest of the list, so the possibly large list is read only for them.
+    // Fetch the full denylist, which may be large, only for exception rules: the effect of other rules doesn't depend
+    // on it.
     let list = if rules.contains("!/ipfs/") { current_denylist(client, key).await.ok().flatten() } else { None };
     for warning in list.unwrap_or_default().warnings(rules) {
         output.warn(warning);
@@ -144,7 +146,7 @@ async fn append(client: &Client, key: &str, value: &str, output: &mut Output) ->
     Ok(CliExitCode::Done)
 }
 
-/// Reads the lists of `[NAME=]FILE` arguments, by key.
+/// Reads the denylist files given as `[NAME=]FILE` arguments, and returns their contents by cluster setting key.
 pub(crate) fn read_lists(arguments: &[String]) -> Result<BTreeMap<String, String>, CommandError> {
     let mut lists = BTreeMap::new();
     for argument in arguments {
@@ -161,7 +163,7 @@ pub(crate) fn read_lists(arguments: &[String]) -> Result<BTreeMap<String, String
 }
 
 fn read_list(typed: &str) -> Result<String, CommandError> {
-    // UTF-16 input takes twice as many bytes.
+    // Allow twice the size limit plus a byte order mark, because the file may be in UTF-16.
     let bytes_max = 2 * VALUE_BYTES_MAX as u64 + 2;
     let failed = |source: &dyn Display, error: io::Error| match error.kind() {
         io::ErrorKind::FileTooLarge => {
@@ -190,7 +192,8 @@ async fn unset(client: &Client, key: &str, output: &mut Output) -> Result<CliExi
 async fn get(client: &Client, key: &str, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let value = cluster_settings::get(client, key).await;
     if matches!(value, Err(ClusterSettingError::Foreign(_) | ClusterSettingError::Block { .. })) {
-        // The operator needs the appended rules in order to replace the unreadable list.
+        // The stored list is unreadable. Print the rules that were appended to it, since the operator needs them to
+        // write a replacement.
         for rule in appended_rules(client, key).await.unwrap_or_default().lines() {
             output.remark(format_args!("appended rule: {}", blockraft_input::escape::escaped(rule)));
         }
@@ -201,7 +204,8 @@ async fn get(client: &Client, key: &str, output: &mut Output) -> Result<CliExitC
         (OutputFormat::Text, None) => {
             output.remark(format_args!("the cluster has no {key}: each member uses its own setting"));
         }
-        // As stored, and with a line end, so that rules can be appended.
+        // Print a denylist exactly as stored, but always with a final newline, so that the user can append rules to the
+        // output.
         (OutputFormat::Text, Some(list)) if is_denylist(key) => {
             output.bytes(format!("{}\n", list.strip_suffix('\n').unwrap_or(list)).as_bytes())?;
         }

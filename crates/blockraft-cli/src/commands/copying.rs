@@ -10,7 +10,7 @@ use crate::connection::ConnectionArguments;
 use crate::output::Output;
 use crate::size;
 
-/// Prints remarks at intervals until `waiting` completes.
+/// Periodically prints how much data the learners still have to copy, until `waiting` completes.
 pub(super) async fn report_during<T>(
     waiting: impl Future<Output = T>,
     connection: &ConnectionArguments,
@@ -22,11 +22,11 @@ pub(super) async fn report_during<T>(
     }
 }
 
-/// Never returns.
+/// Prints the learners' copying progress every `REPORT_PERIOD`. Never returns.
 async fn report<T>(connection: &ConnectionArguments, output: &Output) -> T {
     loop {
         sleep(REPORT_PERIOD).await;
-        // The command's own requests report failures.
+        // Skip this progress report if connecting fails: the command's main request reports such errors.
         let Ok(client) = connection.connect().await else { continue };
         let nodes = client.status_all().await;
         client.close().await;

@@ -82,10 +82,11 @@ async fn get(arguments: DagGetArguments, output: &mut Output) -> Result<CliExitC
     let attempt = format!("getting {}", escaped(&arguments.path));
     let value = find(&arguments.consistency.access(&client), arguments.path, &attempt).await?;
     let json = dag_json::encode(&value).map_err(|error| CommandError::failed(&attempt, &error))?;
-    // Output for programs uses the canonical bytes, since a CID depends on them.
+    // Escape invisible characters only on a terminal. Other programs get the canonical bytes, since the CID depends on
+    // them.
     let json =
         if std::io::stdout().is_terminal() { visible_json(&String::from_utf8_lossy(&json)).into_bytes() } else { json };
-    // With and without --json: dag-json is a JSON value in one line.
+    // The output is the same with and without --json, because dag-json is already a one-line JSON value.
     output.bytes(&json)?;
     output.bytes(b"\n")?;
     client.close().await;
@@ -107,7 +108,8 @@ async fn find(access: &ClientWithConsistency, path: ContentPath, attempt: &str) 
         let resolved = value
             .resolve(&steps)
             .map_err(|error| CommandError::new(CliExitCode::Absent, format!("{attempt}: {}", causes(&error))))?;
-        // A path that ends at a link refers to the linked block. The root itself doesn't count as a link.
+        // Follow a link even if the path ends at it, since such a path refers to the linked block. If no path segments
+        // are left, return the block's value even if it is a link.
         match resolved.value.as_link() {
             Some(link) if !steps.is_empty() => {
                 names = names.split_off(names.len() - resolved.rest.len());
@@ -151,7 +153,8 @@ async fn put(arguments: DagPutArguments, output: &mut Output) -> Result<CliExitC
     Ok(CliExitCode::Done)
 }
 
-/// Reads one value. The input limit exceeds the size of any block, and of nearly any value's text form.
+/// Reads the encoded value from `file`, or from standard input for `-`. The size limit exceeds the size of any block,
+/// and of nearly any value's text form.
 fn input(file: &Path, codec: Codec) -> std::io::Result<Vec<u8>> {
     let reader: Box<dyn Read> =
         if file == Path::new("-") { Box::new(std::io::stdin()) } else { Box::new(std::fs::File::open(file)?) };
@@ -168,7 +171,7 @@ fn input(file: &Path, codec: Codec) -> std::io::Result<Vec<u8>> {
     text::read(&bytes[..], INPUT_BYTES_MAX).map(String::into_bytes)
 }
 
-/// Twice the longest block: JSON is longer than CBOR.
+/// The maximum input size in bytes: twice the largest block, because a value is longer in JSON than in CBOR.
 const INPUT_BYTES_MAX: u64 = 128 << 20;
 
 const GET_AFTER_HELP: &str = "\

@@ -63,7 +63,7 @@ pub(crate) async fn run(arguments: ExportArguments, output: &mut Output) -> Resu
     Ok(CliExitCode::Done)
 }
 
-/// Small blocks are combined into one write.
+/// The size of the output buffer in bytes, which combines small blocks into one write.
 const BUFFER_BYTES: usize = 1 << 20;
 
 const AFTER_HELP: &str = "\

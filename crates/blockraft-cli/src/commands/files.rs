@@ -68,7 +68,8 @@ pub(crate) async fn run(arguments: FilesArguments, output: &mut Output) -> Resul
     Ok(exit)
 }
 
-/// Examines the content of an entry. A raw block isn't read: it is a file with the size given in the entry.
+/// Determines the type and size of a directory entry. A raw block isn't fetched: it is always a file, with the size
+/// given in the entry.
 async fn look(access: &ClientWithConsistency, entry: &Entry) -> Result<Content, OpenRootError> {
     match entry.cid.codec() {
         Codec::RAW => Ok(Content::File { bytes: entry.total_size }),
@@ -119,7 +120,7 @@ fn print(
     Ok(exit)
 }
 
-/// How many entries are examined concurrently.
+/// The maximum number of directory entries whose type and size are looked up concurrently.
 const ENTRIES_AT_ONCE: usize = 32;
 
 const AFTER_HELP: &str = "\

@@ -1,7 +1,7 @@
-//! Names the full disks that caused an upload to fail.
+//! Tells the user which full disks caused an upload to fail.
 //!
-//! The cluster's refusal doesn't say which member's disk is full, and a batch that fitted only in part has an unknown
-//! outcome.
+//! The upload's error isn't enough: the cluster's refusal doesn't say which member's disk is full, and a batch that was
+//! only partly stored is reported as an unknown outcome.
 
 use blockraft_client::Unavailable;
 use blockraft_protocol::health::{HealthVerdict, ProblemKind};
@@ -12,7 +12,8 @@ use crate::exit::{CliExitCode, CommandError};
 use crate::output::Output;
 use crate::size::human;
 
-/// Passes on the result of an upload. If the upload failed while disks are full, the last error names the disks.
+/// Returns the result of an upload. If the upload failed while members' disks are full, prints its error, and returns
+/// an error that identifies those disks instead.
 pub(crate) async fn explain(
     ended: Result<CliExitCode, CommandError>,
     connection: &ConnectionArguments,

@@ -130,7 +130,8 @@ async fn sweep(client: &Client, wait_seconds: u64, output: &Output) -> Result<Gc
     }
 }
 
-/// Names the first incomplete pins, and the commands that let GC resume. The node's refusal doesn't name any pin.
+/// Builds the advice for when GC is blocked: the first few incomplete pins, and the commands that let GC resume. The
+/// pins are looked up here because the node's refusal doesn't list any.
 async fn resume_advice(client: &Client) -> String {
     let mut pins = client.pin_set().list();
     let mut found = Vec::new();
@@ -145,7 +146,8 @@ async fn resume_advice(client: &Client) -> String {
     let found = if found.is_empty() {
         String::new()
     } else if Box::pin(has_lost_blocks(client)).await {
-        // Removing such a pin wouldn't help, and would release its remaining blocks.
+        // Don't suggest pins to remove: a pin may be incomplete because blocks were lost. Removing it wouldn't help,
+        // and would expose its remaining blocks to GC.
         ", and also pins with lost blocks, which you should keep: `blockraft scrub` names those".to_owned()
     } else {
         format!(", such as {}", found.join(", "))

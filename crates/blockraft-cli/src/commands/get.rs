@@ -55,7 +55,7 @@ pub(crate) struct GetArguments {
     connection: ConnectionArguments,
 }
 
-/// An argument of the command.
+/// One CID or content path that the user asked to get.
 #[derive(Clone, Debug)]
 struct GetTarget {
     path: ContentPath,
@@ -75,7 +75,8 @@ pub(crate) async fn run(arguments: GetArguments, output: &mut Output) -> Result<
         return Err(CommandError::usage("--continue only resumes downloads of files and directories on the disk")
             .hint("name a path with --output"));
     }
-    // Only for a dag-pb block can the file content differ from the block's own bytes.
+    // Fast path: if all arguments are bare CIDs and none is dag-pb, write the blocks as they are. Only a dag-pb block's
+    // file content differs from its bytes.
     if !resumes && wanted.iter().all(|wanted| wanted.is_bare && wanted.path.root.codec() != Codec::DAG_PB) {
         let cids = Vec::from_iter(wanted.iter().map(|wanted| wanted.path.root.clone()));
         let blocks = RequestedBlocks { cids: &cids, consistency: arguments.consistency.get() };
@@ -112,7 +113,8 @@ async fn get_content(
     let mut saved = Vec::new();
     for GetTarget { path, is_bare } in wanted {
         let printing = async {
-            // A file is written to the same destination whether it has one block or many.
+            // A bare CID of a file is written to standard output by default, so that a multi-block file behaves like a
+            // single block.
             if *is_bare && to.is_none() && !resumes {
                 if !content::is_file(&access, &path.root).await? {
                     return Ok(false);
@@ -120,7 +122,7 @@ async fn get_content(
                 stream = Some(OutputStream::stdout(output.format())?);
             }
             let Some(stream) = &mut stream else { return Ok(false) };
-            // After a failure, further bytes would be at a wrong offset.
+            // Print nothing more after a failure, because later files would appear at the wrong offset in the output.
             if exit == CliExitCode::Done {
                 content::print(&access, path.clone(), stream, output).await?;
             }
@@ -132,7 +134,8 @@ async fn get_content(
             Err(failure) => exit = exit.max(output.skip(failure)?),
         }
     }
-    // Output to a stream needs no cleanup, and a full pipe would delay the handling of the signal.
+    // Catch signals only while saving to disk. Output to a stream needs no cleanup, and a full pipe would delay the
+    // handling of the signal.
     if !saved.is_empty() {
         let saving = async {
             for path in saved {
@@ -228,7 +231,8 @@ async fn write_all(
     while let Some((cid, got)) = getting.next().await {
         let (ended, error) = match got {
             Ok(Some(block)) => {
-                // After a missing block, further bytes would be at a wrong offset.
+                // Write nothing more after a missing block, because later blocks would appear at the wrong offset in
+                // the output.
                 if exit == CliExitCode::Done {
                     sink(block.bytes(), output)?;
                 }

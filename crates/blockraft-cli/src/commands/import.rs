@@ -115,7 +115,8 @@ async fn take_over(
     let ImportArguments { from, pinset, keys, connection, .. } = arguments;
     let from = &arguments.credentials.add_to(from)?;
     let effect = if arguments.dry_run { MigrationRunMode::DryRun } else { MigrationRunMode::Move };
-    // For a repository that is also in --from, the migration performs these two steps later.
+    // Report the repository's restrictions and migrate its denylists now, unless it is also in --from, whose migration
+    // does both later.
     if let Some(repository) = keys.repository().filter(|path| from.iter().all(|from| Path::new(from) != *path)) {
         not_migrated::of_restrictions(repository, output);
         Box::pin(migration::denylists::migrate(client, effect, repository, output)).await?;
@@ -141,11 +142,12 @@ async fn take_over(
     Ok(exit)
 }
 
-/// A file whose blocks were put.
+/// A CAR file whose blocks have been stored in the cluster.
 struct ImportedFile<'a> {
     path: &'a Path,
     imported: ImportSummary,
-    /// The first block of a file without roots.
+    /// If the CAR file has no roots, the CID of its first block, used to check whether the file is part of a pinned
+    /// DAG.
     sample: Option<Cid>,
 }
 
@@ -187,7 +189,8 @@ async fn import_all(
     put_all.map(|()| exit.max(checked))
 }
 
-/// The parts of a split file repeat the root, or name the empty identity CID in its place.
+/// Removes duplicate roots, and removes the empty identity CID if there is any other root. Each part of a split CAR
+/// file either repeats the root or has that CID as a placeholder.
 fn keep_distinct(roots: &mut Vec<Cid>) {
     let is_placeholder = |root: &Cid| matches!(root.target(), CidTarget::Inline(bytes) if bytes.is_empty());
     let has_real = !roots.iter().all(is_placeholder);
@@ -230,8 +233,8 @@ async fn put<'a>(
     Ok(ImportedFile { path, imported, sample })
 }
 
-/// Prints the roots, and reports what is missing from their DAGs. First adds a root to `whole` if its DAG is complete,
-/// or too large to search.
+/// Prints a CAR file's roots, and reports the blocks missing from their DAGs. Before printing, it adds each root that
+/// should be pinned to `whole`: those whose DAG is complete, or too large to check.
 async fn report(
     client: &Client,
     arguments: &ImportArguments,
@@ -261,7 +264,8 @@ async fn report(
             (Some(found.missing), None, CliExitCode::Done)
         }
         Ok(found) => (Some(found.missing), None, CliExitCode::Absent),
-        // Pinning searches DAGs of any size, and reports the missing blocks.
+        // The DAG is too large to check here, so pin it anyway: pinning checks DAGs of any size, and reports the
+        // missing blocks.
         Err(MissingBlockSearchError::TooLarge { blocks_max }) if !arguments.no_pin => {
             let source = escaped(&source);
             output.remark(format_args!(
@@ -333,7 +337,8 @@ async fn add_whole_roots(
     Ok(())
 }
 
-/// The maximum number of blocks, besides raw leaves, that are searched before pinning. This limits memory use.
+/// The maximum number of blocks, not counting raw leaves, that the check for missing blocks visits before pinning. This
+/// limits memory use.
 const SEARCHED_BEFORE_PIN_MAX: usize = 1 << 18;
 
 const AFTER_HELP: &str = "\

@@ -32,8 +32,8 @@ pub(crate) fn run(arguments: &JoinArguments, output: &mut Output) -> Result<CliE
     };
     let token = JoinToken::read(file).map_err(|error| failed(&error))?;
     token.join(data).map_err(|error| failed(&error))?;
-    // The data directory now has the token's identity. A second directory with the same identity would lack the record
-    // of the first one's votes.
+    // Delete the token, so that it can't be used twice: a second data directory with the same identity wouldn't know
+    // how the first one has voted.
     if let Err(error) = fs::remove_file(file) {
         output.complain(format_args!("{} must be deleted, and couldn't be: {error}", file.display()));
     }

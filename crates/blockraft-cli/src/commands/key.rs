@@ -115,7 +115,8 @@ pub(crate) struct KeyHolderArguments {
 }
 
 impl KeyHolderArguments {
-    /// Runs `work` with the keys of all members.
+    /// Connects to the cluster, and runs `work` with the IPNS keys of all members. If the user chose a member, a name
+    /// that members use for different keys resolves to the key of that member.
     pub(crate) async fn with<T>(
         &self,
         work: impl AsyncFnOnce(KeySet) -> Result<T, CommandError>,
@@ -275,7 +276,7 @@ async fn copy(keys: &KeySet, only: Option<&str>, output: &mut Output) -> Result<
     Ok(exit.max(warn_of_members(list.unasked.values(), output)))
 }
 
-/// Prints a change, and names the members that it hasn't reached.
+/// Prints the outcome of a key change, and warns about the members that haven't applied it.
 fn report(
     name: &str,
     outcome: &str,
@@ -284,7 +285,8 @@ fn report(
 ) -> Result<CliExitCode, CommandError> {
     print(name, outcome, change, output)?;
     let exit = warn_of_members(change.left.values(), output);
-    // A member that refuses, for example because another key has the name there, won't catch up.
+    // A durable change counts as a success unless a member rejected it, for example because another key has that name
+    // there. Such a member won't catch up by itself.
     let is_refusal = |error: &SwarmError| matches!(error, SwarmError::Failed { fault: SwarmFailureKind::Invalid, .. });
     Ok(if change.is_durable && !change.left.values().any(is_refusal) { CliExitCode::Done } else { exit })
 }
@@ -300,7 +302,8 @@ fn print(name: &str, outcome: &str, change: &KeyChangeOutcome, output: &mut Outp
     output.flush()
 }
 
-/// Names the members that a change hasn't reached. A member without a swarm needs no key, and is no failure.
+/// Warns about each member that a key change hasn't reached, and returns the exit code. A member whose swarm is
+/// disabled needs no keys, and doesn't count as a failure.
 fn warn_of_members<'a>(errors: impl Iterator<Item = &'a SwarmError>, output: &Output) -> CliExitCode {
     let mut exit = CliExitCode::Done;
     for error in errors {

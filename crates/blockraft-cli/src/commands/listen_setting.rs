@@ -10,8 +10,8 @@ use blockraft_transport::PeerAddress;
 
 use crate::output::Output;
 
-/// Warns if the settings in `data` make the node listen elsewhere than at `address`, because settings override the
-/// address in the data directory.
+/// Warns if the `listen` setting in the data directory `data` doesn't match the node's new `address`. The setting
+/// overrides the address recorded in the data directory, so the user must change it too.
 pub(crate) fn remind(data: &Path, address: &PeerAddress, output: &Output) {
     if let Ok(report) = Server::builder(data).read_settings()
         && let Some(setting) = report.settings.iter().find(|setting| setting.key == "listen")

@@ -74,7 +74,8 @@ enum KeySelector {
     Client(ClientName),
 }
 
-/// An entry in the list of revoked keys. `target` is the value that the next change of its reference must expect.
+/// An entry in the list of revoked keys, which is stored as a reference. `target` is that reference's current value,
+/// which a compare-and-swap must expect.
 struct RevokedKeyEntry {
     key: KeyFingerprint,
     target: ReferenceTarget,
@@ -145,7 +146,8 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<CliExitCode
     Ok(CliExitCode::Done)
 }
 
-/// A client's keys in `ca` and in the cluster, without the key of this command if the client has another one.
+/// Returns the keys to revoke for client `name`: those in the CA directory `ca`, and those that the cluster has
+/// recorded. The key that this command uses (`own`) is normally left out if the client has another one.
 fn keys_of_client(
     ca: &Path,
     name: &ClientName,
@@ -156,7 +158,8 @@ fn keys_of_client(
 ) -> Result<Vec<(KeyFingerprint, String)>, CommandError> {
     let mut keys = match CaDirectory::open(ca).and_then(|dir| dir.keys_of(name)) {
         Ok(keys) => keys,
-        // A directory that can't be read may hold keys that the cluster lacks.
+        // Fail if the CA directory exists but is unreadable, since it may have keys that the cluster hasn't recorded. A
+        // missing directory is tolerated only if the cluster has recorded keys.
         Err(error) if recorded.is_empty() || !matches!(ca.try_exists(), Ok(false)) => {
             return Err(CommandError::certificate(&error));
         }
@@ -165,8 +168,8 @@ fn keys_of_client(
             Vec::new()
         }
     };
-    // Decided before the recorded keys are added: keys that other members recorded must not keep --force from revoking
-    // the only key in `ca`.
+    // With --force, revoke this command's own key if it is the only one in `ca`. Decide that before adding the keys
+    // that other members recorded, so that they can't prevent it.
     let revokes_own = force && keys == [own];
     let others: Vec<_> = recorded.into_iter().filter(|key| !keys.contains(key)).collect();
     keys.extend(others);
@@ -191,7 +194,7 @@ fn keys_of_client(
 fn keys_in(file: &Path) -> Result<Vec<(KeyFingerprint, String)>, CommandError> {
     let text = File::open(file).and_then(|file| text::read(file, text::BYTES_MAX));
     let text = text.map_err(|error| CommandError::failed(format_args!("reading {}", file.display()), &error))?;
-    // In the file, the CA certificates follow the holder's own certificate.
+    // Use the first certificate in the file: the node's or client's own certificate comes before the CA certificates.
     let Some(held) = held_certificates(&text).into_iter().next() else {
         let message = format!("{} has no certificate of a node or client", file.display());
         return Err(CommandError::new(CliExitCode::Failed, message));
@@ -204,7 +207,8 @@ async fn check_members(client: &Client, keys: &[(KeyFingerprint, String)]) -> Re
     for (member, _status) in client.status_all().await {
         let node = member.node;
         let used = client.key_of(node);
-        // Without a response, it is unknown whether the member has switched to another key.
+        // If the member didn't respond, its current key is unknown, so assume that it uses any key that was issued to
+        // it.
         let is_used = |(key, holder): &(KeyFingerprint, String)| match used {
             Some(used) => *key == used,
             None => *holder == format!("node {node}"),
@@ -271,7 +275,8 @@ async fn listed(client: &Client, output: &Output) -> Result<Vec<RevokedKeyEntry>
             let target = ReferenceTarget(reference.current.target);
             match key_of(&reference.name) {
                 Some(key) => {
-                    // Nodes refuse the key whatever the record says.
+                    // List the key even if its revocation record can't be decoded, because nodes refuse the key
+                    // regardless.
                     let record = target.record().unwrap_or(RevokedKeyRecord { holder: String::new(), since: 0 });
                     keys.push(RevokedKeyEntry { key, target, record });
                 }

@@ -225,7 +225,7 @@ fn add(node: NodeId, incarnation: Incarnation, address: &PeerAddress) -> Members
     MembershipChange::AddLearner { node, incarnation, address: Some(address.to_string()) }
 }
 
-/// The status of the node that is furthest ahead.
+/// Asks all members for their status, and returns that of the most up-to-date one.
 async fn newest_status(client: &Client) -> Result<NodeStatus, CommandError> {
     furthest(&client.status_all().await).cloned().ok_or_else(nobody_says)
 }
@@ -288,7 +288,7 @@ async fn save(connection: &ConnectionArguments, output: &mut Output) -> Result<C
     Ok(CliExitCode::Done)
 }
 
-/// The addresses of the members, as far as they are known.
+/// Returns the best known address of each member.
 ///
 /// Nodes report only IP addresses. A host name in the client credentials directory is kept unless it definitely points
 /// elsewhere: on the member's own machine, the name often resolves to loopback.
@@ -330,8 +330,8 @@ async fn move_member(arguments: &MoveArguments, output: &mut Output) -> Result<C
                 .hint("run the command again, or set the address with `blockraft serve --listen`")
         })?;
         if outcome == ChangeMembersOutcome::Changed {
-            // Clients learn of the new address before the user can stop the node. Otherwise, moving all members one
-            // after the other would leave clients without a known address.
+            // Wait until clients have learned the new address before the user can stop the node. Otherwise, moving all
+            // members one after the other would leave clients without a known address.
             sleep(CLIENTS_HEAR_WITHIN).await;
         }
         listen_setting::remind(data, address, output);
@@ -390,8 +390,8 @@ async fn invite(arguments: &InviteArguments, output: &mut Output) -> Result<CliE
     loop {
         let token = JoinToken::issue(dir.authority(), &dir.bootstrap_record, node, listening_for(address), lifetime);
         let token = token.map_err(|error| CommandError::failed("creating a node identity", &error))?;
-        // The token is on disk before its id is assigned, so that an interrupted command leaves no learner without a
-        // token.
+        // Write the token to disk before adding the learner, so that an interrupted command never leaves a learner
+        // without a token.
         write_secret(out, token.to_text().as_bytes())
             .map_err(|error| CommandError::failed(format_args!("writing {}", out.display()), &error))?;
         let outcome =
@@ -439,7 +439,8 @@ async fn change_members(
     output: &mut Output,
 ) -> Result<CliExitCode, CommandError> {
     let client = connection.connect().await?;
-    // Warn before the change, which may remove the only member that has the keys.
+    // Copy IPNS keys to promoted members and warn about lost keys before the change, which may remove the only member
+    // that has them.
     if let MembershipChange::Reconfigure { promote, remove } = &change {
         for member in promote {
             client.copy_keys_to(*member).await.iter().for_each(|warning| output.warn(escaped(warning)));
@@ -451,13 +452,15 @@ async fn change_members(
     let asking = Box::pin(ask(&client, connection, change.clone(), data_loss));
     let promotes = matches!(&change, MembershipChange::Reconfigure { promote, .. } if !promote.is_empty());
     let outcome = if promotes { copying::report_during(asking, connection, output).await } else { asking.await };
-    // With a short timeout, the client gives up before the leader says "not yet".
+    // Look for the cause of the delay after an unknown outcome too: with a short timeout, the client gives up before
+    // the leader responds with `NotYet`.
     if matches!(outcome, Ok(ChangeMembersOutcome::NotYet { .. }) | Err(CommandError { exit: CliExitCode::Unknown, .. }))
     {
         warn_of_problems(&client, &change, output).await;
     }
     let exit = told(&outcome?, None, output)?;
-    // An earlier command may have made the change, but exited before it learned the outcome.
+    // Update the saved member list even if the change was already in effect: an earlier command may have made it, but
+    // exited before it learned the outcome.
     if exit == CliExitCode::Done {
         keep_up(&client, connection, added, output).await;
     }
@@ -501,7 +504,7 @@ async fn ask(
                 changed = true;
                 sleep(PAUSE).await;
             }
-            // The change was begun by an earlier request of this command.
+            // An earlier iteration of this loop began the change, so report it as made by this command.
             Ok(ChangeMembersOutcome::AlreadySo) if changed => return Ok(ChangeMembersOutcome::Changed),
             Ok(outcome) => return Ok(outcome),
             Err(error @ ChangeMembersError::LastCopy { .. }) => {
@@ -547,7 +550,8 @@ fn told(
     Ok(exit)
 }
 
-/// Active clients ask for the addresses of the members every 2 seconds.
+/// How long to wait for running clients to learn a member's new address. Active clients refresh the addresses every 2
+/// seconds.
 const CLIENTS_HEAR_WITHIN: Duration = Duration::from_secs(3);
 
 /// The pause between two requests for the same change.

@@ -100,7 +100,8 @@ async fn publish(keys: &KeySet, arguments: &PublishArguments, output: &mut Outpu
     value_parsers::warn_of_label(reference, output);
     let mut lacking = keys.get(key).map_err(|error| swarm_failure(&error))?.lacking.clone();
     if key != SELF_KEY {
-        // The warning below covers a failed copy.
+        // Copy the key to the members that lack it. Errors are ignored, because the warning below lists the members
+        // that still lack it.
         if let Ok(copied) = keys.copy(key).await {
             lacking.retain(|node| !copied.changed.contains(node));
         }

@@ -1,11 +1,12 @@
-//! Warns of IPNS keys that leave the cluster with a member.
+//! Warns about IPNS keys that would be lost by removing a member.
 
 use blockraft_client::{Client, NodeId, SELF_KEY};
 use blockraft_input::escape::escaped;
 
 use crate::output::Output;
 
-/// Names the keys that no responding member but `member` has. Its peer key counts only if it is published.
+/// Warns about each IPNS key that no responding member other than `member` has. The member's own peer key is included
+/// only if a reference is published under it.
 pub(super) async fn warn_before_removal(client: &Client, member: NodeId, output: &Output) {
     let Ok(set) = client.key_set().await else { return };
     let keys = &set.list().keys;

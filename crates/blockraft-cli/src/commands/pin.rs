@@ -224,7 +224,8 @@ enum PinOperation {
     Remove(UnpinOptions),
 }
 
-/// The client, the CIDs of the roots, and the exit code for the paths that don't resolve.
+/// Connects to the cluster, and resolves the given paths to root CIDs. Returns the client, the CIDs, and an exit code
+/// that indicates whether any path failed to resolve.
 async fn roots_of(
     arguments: &PinArguments,
     output: &mut Output,
@@ -248,7 +249,7 @@ async fn change(
     output: &mut Output,
 ) -> Result<CliExitCode, CommandError> {
     let (client, roots, skipped) = roots_of(&arguments, output).await?;
-    // A removal can't be undone, so a mistyped argument cancels the whole command.
+    // Unpinning can't be undone, so remove no pin at all if any argument failed to resolve.
     if skipped != CliExitCode::Done && matches!(change, PinOperation::Remove(_)) {
         output.remark("No pin was removed.");
         client.close().await;
@@ -311,7 +312,8 @@ async fn change(
     if is_incomplete {
         output.remark("hint: with --fetch, a member fetches missing blocks from the IPFS network");
     }
-    // A pin reads the links of its blocks, perhaps from the bucket.
+    // A bucket problem may explain the unknown outcome, because pinning may have to read blocks from the bucket to
+    // follow their links.
     if exit == CliExitCode::Unknown && matches!(change, PinOperation::Add(..)) {
         bucket::warn_of_problems(&client, output).await;
     }
@@ -348,8 +350,8 @@ pub(crate) async fn resolved(client: &Client, path: ContentPath) -> Result<Cid, 
     resolve(client, path).await.map_err(|error| file_failure(&attempt, &error))
 }
 
-/// Whether a complete recursive pin is known to cover a block. Considers only pins for whose root `counts` returns
-/// true.
+/// Whether the block `cid` is known to be part of the DAG of a complete recursive pin. Pins with a known root are
+/// considered only if `counts` returns true for that root.
 pub(crate) async fn is_kept_whole(client: &Client, cid: &Cid, counts: impl Fn(&Cid) -> bool) -> bool {
     let is_whole = |found: &CoveringPin| {
         found.pin.is_complete && found.pin.extent == PinExtent::Recursive && counts(&found.pin.root)
@@ -451,7 +453,8 @@ async fn list_covers(arguments: PinLsArguments, output: &mut Output) -> Result<C
         if !list_cover(&client, &cid, &arguments, output).await? {
             let under = if arguments.name.is_some() { " under such a name" } else { "" };
             output.complain(format_args!("{cid} is not pinned{under}"));
-            // A pin covers nothing until its root block has been fetched.
+            // Mention any pin that is still fetching this CID: it isn't listed above, because a pin covers no blocks
+            // until its root block has arrived.
             let name = arguments.name.as_deref().unwrap_or_default();
             if let Some((sentence, _)) = fetch::describe(&client, &cid, PinExtent::Recursive, name).await {
                 output.warn(escaped(format_args!("a pin waits for {cid}: {sentence}")));
@@ -463,7 +466,7 @@ async fn list_covers(arguments: PinLsArguments, output: &mut Output) -> Result<C
     Ok(exit)
 }
 
-/// Prints the pins that cover a block, and returns whether there were any.
+/// Prints the pins that protect the block `cid`, directly or through their DAG, and returns whether there were any.
 async fn list_cover(
     client: &Client,
     cid: &Cid,
@@ -503,7 +506,7 @@ async fn list_cover(
     }
 }
 
-/// Prints a pin that covers a block; `None` stands for a pin with an unknown root.
+/// Prints one pin that protects the block `cid`. `found` is `None` for a pin whose root is unknown.
 fn print_cover(
     cid: &Cid,
     found: Option<&CoveringPin>,
@@ -553,7 +556,7 @@ pub(crate) async fn open_import(client: &Client) -> Result<PinningImport<PinSet>
     PinningImport::begin(client.pin_set()).await
 }
 
-/// The fatal command error for a failed request about pins.
+/// Converts the error of a pin request into an error that ends the command.
 pub(crate) fn failure(error: &DagError) -> CommandError {
     CommandError::new(of_dag(error), causes(error)).caused_by(error)
 }

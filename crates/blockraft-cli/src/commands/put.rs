@@ -73,8 +73,8 @@ async fn upload(arguments: PutArguments, output: &mut Output) -> Result<CliExitC
     let client = arguments.connection.connect().await?;
     let progress = Arc::new(TransferProgress::new(files.bytes, output.format()));
     let batches = BatchStream::read(files, arguments.chunk, arguments.hash);
-    // A directory may hold a hundred thousand files, and once the cluster is unreachable each further put would only
-    // time out.
+    // Set once the cluster is unreachable, to stop reading files: a directory may have a hundred thousand of them, and
+    // each further put would only time out.
     let gone = AtomicBool::new(false);
     let next = |mut batches: BatchStream| async {
         if gone.load(Ordering::Relaxed) { None } else { batches.next().await.map(|batch| (batch, batches)) }
@@ -98,7 +98,7 @@ async fn upload(arguments: PutArguments, output: &mut Output) -> Result<CliExitC
     Ok(total.exit)
 }
 
-/// A piece and the outcome of its put.
+/// The outcome of putting one piece of an input file as a block.
 struct PiecePutOutcome {
     source: String,
     offset: u64,
@@ -123,7 +123,8 @@ struct PutTotals {
     exit: CliExitCode,
 }
 
-/// Puts the pieces of a batch with a single request, or with a few if the pieces are long.
+/// Puts a batch of blocks with a single request, or with a few if the blocks are large. Returns an outcome for each
+/// piece.
 async fn put(client: &Client, batch: PieceBatch, progress: &TransferProgress) -> Vec<PiecePutOutcome> {
     let blocks = batch.iter().filter_map(|piece| piece.as_ref().ok()).map(|piece| piece.block.clone()).collect();
     let mut outcomes = client.put_many(blocks, UnknownOutcomePolicy::Resolve).await.into_iter();

@@ -54,7 +54,8 @@ pub(crate) async fn run(arguments: &RecoverArguments, output: &mut Output) -> Re
         directories if *lift_fence => lift_fences(directories, output),
         [survivor] if *accept_data_loss => {
             let is_new = go_on(survivor, lost, *from_snapshot, output).await?;
-            // Done only now, so that a refused command leaves the directory unchanged.
+            // Mark the directory as a rehearsal only after the recovery succeeded, so that a refused command leaves it
+            // unchanged.
             if *rehearsal {
                 mark_as_rehearsal(survivor).map_err(|error| unreadable(survivor, &error))?;
             }
@@ -92,7 +93,8 @@ async fn compare(directories: &[PathBuf], output: &mut Output) -> Result<CliExit
     if surveys.iter().any(|(_, survey, _)| surveys.iter().any(|(_, other, _)| other.cluster != survey.cluster)) {
         return Err(CommandError::usage("these are data directories of different clusters"));
     }
-    // The state that a recovery would keep, compared as in an election (Raft paper, section 5.4.1).
+    // Find the most up-to-date data directory, comparing the state that a recovery would keep as a Raft election
+    // compares logs (Raft paper, section 5.4.1).
     let furthest = surveys.iter().map(|(_, survey, _)| survey.remnant.reach()).max();
     for (path, DataDirStateSummary { cluster, remnant }, rolled_back) in &surveys {
         let reachability = remnant.reach();
@@ -151,7 +153,8 @@ async fn compare(directories: &[PathBuf], output: &mut Output) -> Result<CliExit
     Ok(CliExitCode::Done)
 }
 
-/// Returns false if the node was recovered before.
+/// Forces a new cluster from the surviving node at `path`, removing the `lost` members. Returns false if an earlier run
+/// had already done so.
 async fn go_on(
     path: &Path,
     lost: &[MemberIdOrName],
@@ -165,14 +168,16 @@ async fn go_on(
         let DataDirStateSummary { remnant, .. } = survey(path).map_err(|error| unreadable(path, &error))?;
         let membership = remnant.membership();
         names = MemberNames::read(path, membership).map_err(|error| unreadable(path, &error))?;
-        // After a recovery, the names of the lost members are still listed, but have no ids.
+        // Whether an earlier recovery already removed a member. Its name is then still listed, but no longer resolves
+        // to an id.
         let is_gone = |member: &MemberIdOrName| match member {
             MemberIdOrName::Id(node) => membership.is_removed(*node),
             MemberIdOrName::Name(name) => !names.addresses(name).is_empty() && member.among(&names).is_err(),
         };
         let is_alone = membership.members().map(|(node, _)| node).eq([remnant.node]);
         if is_alone && remnant.lost_tail.is_none() && lost.iter().all(is_gone) {
-            // An earlier run may have been interrupted before its last steps, such as lifting the fence.
+            // The node is already recovered, but run the recovery again: the earlier run may have been interrupted
+            // before its last steps, such as lifting the fence.
             let removed: BTreeSet<_> =
                 (1..membership.next_id().0).map(NodeId).filter(|it| membership.is_removed(*it)).collect();
             if !removed.is_empty() {
@@ -227,7 +232,8 @@ async fn go_on(
     output.remark(format_args!(
         "lost: all committed writes that had not reached node {node}: its log ends at entry {last}"
     ));
-    // An entry after the recovery's own entry can only be the one that pauses pin expiry.
+    // Warn if the recovery paused pin expiry. That is the only reason for the log to have an entry after the recovery's
+    // own.
     if survey(path).is_ok_and(|after| position < after.remnant.last) {
         output.warn(expiry::PAUSED);
     }

@@ -189,7 +189,7 @@ async fn get(
     Ok(CliExitCode::Done)
 }
 
-/// When a reference was changed, in seconds since 1970, by log index.
+/// Returns the time of each change to the reference `name`, in seconds since 1970, keyed by the change's log index.
 async fn times(client: &Client, name: &str, consistency: Consistency) -> Result<BTreeMap<u64, u64>, DagError> {
     let Some(times) = Label::new(name).ok().and_then(|name| name.times_reference()) else { return Ok(BTreeMap::new()) };
     let found = client.reference(times.as_str(), consistency).await?;
@@ -209,7 +209,7 @@ async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<CliExitC
     if let ExpectedCid::Exactly(cid) = &expected
         && current(&client, &name).await? != *cid
     {
-        // Checked before pinning, because the pin would be left behind.
+        // Check the expected CID before pinning the new target, so that a mismatch leaves no pin behind.
         return Err(differs(&client, &name).await?);
     }
     let mut staging = StagingPin::default();
@@ -248,7 +248,8 @@ async fn set(arguments: RefSetArguments, output: &mut Output) -> Result<CliExitC
     Ok(CliExitCode::Done)
 }
 
-/// Moves a reference back to a tenant's version, and returns the previous CID. `None` if `cid` is no such version.
+/// Moves a reference back to `cid` if that is one of its earlier targets that a tenant has pinned, and returns the
+/// previous CID. Otherwise changes nothing and returns `None`.
 async fn roll_back(
     client: &Client,
     name: &str,
@@ -283,8 +284,8 @@ async fn pin_and_move(
             .then(|| "--no-pin sets a reference to blocks that aren't all in the cluster".to_owned()),
         ..failure(&error)
     })?;
-    // The change is made through an import, so that it requires the pin, which another client may have removed
-    // meanwhile.
+    // Change the reference through an import, which fails unless the target is pinned: another client may have removed
+    // the pin meanwhile.
     let import = open_import(client).await.map_err(|error| failed(name, &error))?;
     let before = change(client, Some(&**import.import()), name, expected, Some(cid)).await;
     import.end().await;
@@ -317,7 +318,7 @@ async fn keep(arguments: RefKeepArguments, output: &mut Output) -> Result<CliExi
     Ok(CliExitCode::Done)
 }
 
-/// Refuses a target that is a symbolic link, since a site would serve the link's text.
+/// Fails if `target` is a symbolic link, since a web site would serve the link's text instead of its content.
 async fn refuse_link(client: &Client, target: &Cid) -> Result<(), CommandError> {
     if is_symbolic_link(client, target).await {
         return Err(CommandError::usage(format!("{target} is a symbolic link, so the reference wasn't changed"))
@@ -360,12 +361,13 @@ async fn remove(arguments: RefRmArguments, output: &mut Output) -> Result<CliExi
     Ok(exit)
 }
 
-/// Warns of the IPNS names that follow deleted references. A failed lookup doesn't fail the deletion.
+/// Warns if any of the `deleted` references is published under an IPNS name. Lookup errors are ignored, so that they
+/// don't fail the deletion.
 async fn warn_of_published(client: &Client, deleted: &[&String], output: &Output) {
     if deleted.is_empty() {
         return;
     }
-    // Without published names, no member with a swarm has to be found.
+    // First check whether any IPNS name is published at all, to avoid searching for a member with a swarm needlessly.
     if let Ok(bindings) = client.references(BINDINGS, None, 1, Consistency::Local).await
         && !bindings.references.is_empty()
         && let Ok(keys) = client.published_keys().await
@@ -383,16 +385,17 @@ async fn warn_of_published(client: &Client, deleted: &[&String], output: &Output
     }
 }
 
-/// The CID that a reference must have for a change.
+/// The precondition of a reference change: the CID that the reference must currently point to.
 #[derive(Clone, Debug)]
 enum ExpectedCid {
     /// Any CID, or no reference at all.
     Anything,
-    /// This one; `None` if the reference must not exist.
+    /// Exactly this CID; `None` if the reference must not exist.
     Exactly(Option<Cid>),
 }
 
-/// Atomically sets or moves a reference and ends an import. Reports the move and the unpinned versions.
+/// Points the reference `name` at `target` and ends `import`, in one atomic step. Prints the change, and the earlier
+/// versions that it unpinned.
 pub(crate) async fn publish(
     client: &Client,
     import: &Import,
@@ -424,7 +427,8 @@ fn has_moved(before: &Result<Option<Cid>, CommandError>, target: &Cid) -> bool {
     before.as_ref().is_ok_and(|before| before.as_ref() != Some(target))
 }
 
-/// Changes a reference, and ends an import with the same change. Returns the previous CID.
+/// Sets or deletes a reference and, if `import` is given, ends that import in the same atomic step. Returns the
+/// previous CID.
 ///
 /// Without an expected CID, a concurrent change isn't an error: the change is retried.
 async fn change(
@@ -511,7 +515,7 @@ const RESERVED: &str = ReservedReferenceKind::NAMESPACE;
 /// The prefix of the references that record what is published under an IPNS name.
 const BINDINGS: &str = ReservedReferenceKind::IpnsName.prefix();
 
-/// How often a change is tried while others change the same reference.
+/// The maximum number of attempts to change a reference while other clients change it concurrently.
 const ATTEMPTS_MAX: usize = 100;
 
 const AFTER_HELP: &str = "\

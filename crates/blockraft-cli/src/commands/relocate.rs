@@ -36,7 +36,7 @@ pub(crate) struct RelocateArguments {
 pub(super) fn run(arguments: &RelocateArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let RelocateArguments { moves, data, client } = arguments;
     let moved = distinct(moves)?;
-    // Checks all data directories before changing the first.
+    // Validate all data directories before changing any of them.
     let nodes = data.iter().map(|path| check(path, &moved)).collect::<Result<Vec<_>, _>>()?;
     let clients = client.iter().map(|path| ClientConfig::load(path).map_err(|error| CommandError::load(&error)));
     let clients = clients.collect::<Result<Vec<_>, _>>()?;
@@ -99,7 +99,7 @@ fn check(path: &Path, moved: &MemberAddresses) -> Result<DataDir, CommandError> 
         })
     };
     let identity = open()?.identity.clone();
-    // Without a readable log, or before the node's first run, only the cluster's first members are known.
+    // Fall back to the cluster's initial members if the log is unreadable or the node has never run.
     let members = survey(path).map_or(identity.genesis(), |survey| survey.remnant.membership().clone());
     if let Some(unknown_node) =
         moved.keys().find(|node| **node != identity.node && members.incarnation(**node).is_none())

@@ -96,7 +96,7 @@ async fn write_token(
     Ok(validity)
 }
 
-/// Asks the member itself, since the CA directory records only the initial members.
+/// Asks the member `node` for its incarnation, since the CA directory records only those of the initial members.
 async fn ask_incarnation(
     connection: &ConnectionArguments,
     dir: &CaDirectory,

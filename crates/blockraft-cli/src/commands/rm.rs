@@ -91,8 +91,8 @@ pub(crate) async fn run(arguments: RmArguments, output: &mut Output) -> Result<C
     Ok(exit)
 }
 
-/// A node reports that it is waiting for an incomplete pin as overload, since the protocol has no specific error for
-/// that.
+/// Whether a failed delete may be due to the node waiting for an incomplete pin. Nodes report that as overload, since
+/// the protocol has no specific error for it.
 const fn may_wait_for_pin(failure_kind: &MemberFailureKind) -> bool {
     matches!(failure_kind, MemberFailureKind::Refused(Refusal::RetryLater { reason: RetryLaterReason::Overloaded }))
 }

@@ -37,7 +37,8 @@ pub(crate) struct ScrubArguments {
 
 pub(crate) async fn run(arguments: ScrubArguments, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let ScrubArguments { connection, catalogs } = arguments;
-    // The client credentials directory may not list the chosen member yet.
+    // Connect to any member, and select the requested one afterwards, because the client credentials directory may not
+    // list it yet.
     let only = connection.preferred().await?;
     let client = connection.connect_with(None).await?;
     let members = client.status_all().await;
@@ -87,7 +88,7 @@ struct ScrubTotals {
     checked: u64,
     repaired: u64,
     unrepairable: usize,
-    /// Why the pass ended early.
+    /// The error that ended this member's scrub early, if any.
     error: Option<InspectStorageError>,
 }
 
@@ -191,7 +192,7 @@ fn print_losses(losses: &LostBlocks, members: usize, output: &mut Output) -> Res
     Ok(())
 }
 
-/// Enough retries for a started pass to survive an election or a quick restart.
+/// The maximum number of retries during one member's scrub: enough for it to survive an election or a quick restart.
 const RETRIES_MAX: u32 = 5;
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 

@@ -88,8 +88,8 @@ impl StartOptions {
     pub(crate) fn of(arguments: &ServeArguments) -> Result<Self, CommandError> {
         let plan = plan(arguments)?;
         let (data_dir, missing) = match arguments.data_dir.clone() {
-            // --new refuses an existing data directory. Otherwise users could always pass it, and it would hide the
-            // loss of that directory.
+            // Refuse --new if the data directory exists. Otherwise users could pass the flag on every start, and a lost
+            // data directory would silently be replaced by a new one.
             Some(data_dir)
                 if arguments.new && data_dir.symlink_metadata().is_ok() && !is_empty_directory(&data_dir) =>
             {
@@ -98,7 +98,7 @@ impl StartOptions {
             }
             Some(data_dir) if arguments.new => (data_dir, MissingDataDirAction::InitSingleNode),
             Some(data_dir) => (data_dir, MissingDataDirAction::Refuse),
-            // An empty directory may be a mount point whose disk isn't mounted.
+            // Don't bootstrap in an empty default directory: it may be a mount point whose disk isn't mounted.
             None if is_empty_directory(DEFAULT_DIR.as_ref()) => (DEFAULT_DIR.into(), MissingDataDirAction::Refuse),
             None => (DEFAULT_DIR.into(), MissingDataDirAction::InitSingleNode),
         };
@@ -112,7 +112,7 @@ impl StartOptions {
         Ok(Self { options, local_bytes: arguments.local_bytes, plan })
     }
 
-    /// Where the node looks for a settings file without --config.
+    /// The path of the settings file that the node reads when --config isn't given.
     pub(crate) fn settings_path(&self) -> PathBuf {
         self.options.data_dir.join("blockraft.toml")
     }
@@ -176,7 +176,8 @@ pub(crate) async fn run(arguments: ServeArguments, output: &mut Output) -> Resul
     Ok(CliExitCode::Done)
 }
 
-/// The advice if `VOLUME/node`, the image's default, is missing because a backup was restored into the volume itself.
+/// Returns advice for the user if `VOLUME/node`, the container image's default data directory, is missing because a
+/// backup was restored directly into `VOLUME`.
 fn node_on_volume(data_dir: &Path) -> Option<String> {
     let volume = data_dir.parent().filter(|volume| data_dir.ends_with("node") && volume.file_name().is_some())?;
     let has_node = data_dir_in(volume).is_ok_and(|found| DataDir::exists(&found));
@@ -189,7 +190,8 @@ fn node_on_volume(data_dir: &Path) -> Option<String> {
     })
 }
 
-/// Adapts the advice to the kind of member: one that starts with a secret is replaced with `members admit`.
+/// Adapts advice on replacing a member: a member that starts with a secret (`has_plan`) is replaced with
+/// `members admit`, not with `members replace`.
 fn fitted(advice: &str, has_plan: bool) -> String {
     let admit = "empty the volume except for your settings files, start the member and run `blockraft members admit`";
     if has_plan { advice.replace("use `blockraft members replace`", admit) } else { advice.to_owned() }
@@ -202,9 +204,11 @@ async fn serve_through_rebuilds(mut start: StartOptions, output: &mut Output) ->
     loop {
         let ready = |server: &Server| {
             if rebuilds == 0 {
-                // A signal during the stop for a rebuild must not be lost.
+                // Keep listening for signals across restarts, so that one that arrives while the node is stopped for a
+                // catalog rebuild isn't lost.
                 signals.extend([SignalKind::interrupt(), SignalKind::terminate()].into_iter().flat_map(signal));
-                // Flush the startup log, so that it is complete when the announcement appears.
+                // Flush the queued startup log lines, so that they appear before the announcement that the node is
+                // ready.
                 streams::drain_briefly();
                 // The parent process may ignore the output: a closed pipe must not stop the node.
                 drop(announce(server, output));
@@ -270,7 +274,7 @@ fn announce(server: &Server, output: &mut Output) -> Result<(), CommandError> {
     output.flush()
 }
 
-/// A failing disk must not keep a process rebuilding for ever.
+/// Limits how often one process rebuilds its catalog, so that a failing disk can't cause endless rebuilds.
 const REBUILDS_MAX: u32 = 3;
 
 const DEFAULT_DIR: &str = "blockraft-data";

@@ -61,7 +61,8 @@ async fn add(client: &Client, host: &str, reference: &str, output: &mut Output) 
         let advice = "create it with `blockraft add --ref NAME DIR`";
         output.warn(format_args!("the reference {} doesn't exist yet: {advice}", escaped(reference)));
     }
-    // Only the members know their `http_subdomain_hosts`, so a possible conflict causes only a warning.
+    // The host may conflict with `http_subdomain_hosts`. The client can't see that setting of the members, so it only
+    // warns.
     let name = host.to_ascii_lowercase();
     if let Some((_, domain)) = name.split_once(".ipfs.").or_else(|| name.split_once(".ipns.")) {
         output.warn(format_args!("members with {domain} in http_subdomain_hosts can't serve {host} as a site"));
@@ -88,7 +89,8 @@ async fn remove(client: &Client, host: &str, output: &mut Output) -> Result<CliE
     Ok(exit)
 }
 
-/// Refuses the separators of `http_sites`, with which one argument could stand for several sites.
+/// Parses a host or reference argument. Rejects the separators of the `http_sites` setting, with which one argument
+/// could define several sites.
 fn parse_part(text: &str) -> Result<String, String> {
     refuse_secret(text)?;
     let text = value::clean(text);

@@ -1,4 +1,4 @@
-//! `blockraft stat`, and the requests that `has` shares.
+//! `blockraft stat`, and the request code that it shares with `blockraft has`.
 
 use blockraft_blocks::Cid;
 use blockraft_client::{Client, Consistency, StatError};
@@ -83,7 +83,7 @@ pub(super) async fn look(
     Ok(exit)
 }
 
-/// How many requests run at once.
+/// The maximum number of concurrent stat requests.
 const LOOKS_AHEAD: usize = 16;
 
 const AFTER_HELP: &str = "\

@@ -244,7 +244,7 @@ fn health_cells(health: Option<NodeHealth>) -> [String; 4] {
     ]
 }
 
-/// Remarks for the operator on a node, besides its row in the table.
+/// Returns notes about a node for the operator, printed in addition to the node's row in the status table.
 fn remarks(group: &GroupStatus, names: &NodeNames) -> Vec<String> {
     let lost = group.lost_tail.map(|LostLogTail { term, index }| {
         format!(
@@ -272,8 +272,8 @@ fn lacking(group: &GroupStatus, node: NodeId, names: &NodeNames) -> String {
     format!("{label} (lacks {entries} entries, {bytes} at most)")
 }
 
-/// The voters that are far behind the leader, listed only if too few others are up to date. `None` if the node can't
-/// tell.
+/// The voters that are far behind the leader, listed only if too few other voters are up to date. `None` if the node's
+/// status doesn't include this information.
 fn far(group: &GroupStatus) -> Option<Vec<u64>> {
     group.reserve.as_ref().map(|reserve| match reserve {
         QuorumSafetyMargin::Short { far } => far.iter().map(|node| node.0).collect(),
@@ -331,7 +331,7 @@ fn add_health(seen: &ClusterObservations, node: NodeId, object: &mut Value) {
     })));
 }
 
-/// The times of the stages of puts at a node, under the names that `bench --help` explains.
+/// A node's latency for each stage of a put, as JSON. `bench --help` explains the stage names.
 fn stages(times: &PutStageLatencies) -> Value {
     stage_times::object(times.stages.iter().map(|stage| (&stage.stage, &stage.times)))
 }

@@ -1,8 +1,9 @@
 //! The commands and options of Kubo 0.40.1 that this program lacks, with advice.
 //!
-//! Backticks enclose whole command lines, which the tests parse.
+//! In the advice, text in backticks must be a complete command line, because the tests parse it.
 
-/// Commands of `ipfs`, separated by commas, and the advice. A row also covers subcommands without a row of their own.
+/// Pairs of comma-separated `ipfs` commands and the advice for them. An entry also applies to subcommands that have no
+/// entry of their own.
 pub(super) const COMMANDS: &[(&str, &str)] = &[
     ("block put", "use `blockraft put FILE`, or `blockraft put --codec dag-cbor --hash blake3 FILE`"),
     ("block rm", "use `blockraft rm CID`"),
@@ -72,14 +73,15 @@ pub(super) const COMMANDS: &[(&str, &str)] = &[
         "`blockraft pin add --fetch CID` fetches from the IPFS network; swarm_share and swarm_announce in blockraft.toml offer blocks",
     ),
     ("p2p, pubsub", "there is no counterpart: nodes speak only Bitswap and the DHT with IPFS peers"),
-    // Not from `ipfs`, but common guesses.
+    // These aren't `ipfs` commands, but users often try them.
     ("tenant, tenants", "commands call a tenant an owner: see `blockraft owner --help`"),
     ("unpin", "use `blockraft pin rm CID`"),
     ("token create, token new", "use `blockraft token add NAME --scope read`"),
     ("token revoke, token delete", "use `blockraft token rm NAME`"),
 ];
 
-/// A command of both programs (empty for any), options of `ipfs` separated by spaces, and the advice.
+/// Each entry has a command that exists in both programs (empty for any command), space-separated `ipfs` options that
+/// this program lacks, and the advice for them.
 pub(super) const OPTIONS: &[(&str, &str, &str)] = &[
     ("add", "--pin", "pinning is the default; for --pin=false, use `blockraft add --no-pin FILE`"),
     ("add", "--to-files", "point Kubo's own command line at a node's http_api, or use `blockraft add --ref NAME FILE`"),

@@ -42,7 +42,8 @@ fn render(program: Command) -> String {
     page
 }
 
-/// Describes a command and its subcommands. A link replaces the `shared` rows.
+/// Renders the Markdown section for a command and its subcommands. The table rows of the `shared` options are replaced
+/// by a link.
 fn section(command: &Command, level: &str, shared: &[String]) -> String {
     let about = command.get_long_about().or(command.get_about()).unwrap().to_string();
     let mut text = format!("\n{level} {}\n\n{}.\n", command.get_bin_name().unwrap(), about.trim_end_matches('.'));

@@ -22,7 +22,7 @@ pub(crate) struct BlockCopier<'a> {
     /// The longest block to accept.
     pub(crate) block_max: usize,
     pub(crate) progress: TransferProgress,
-    /// Only for standard error.
+    /// Used only to write messages to standard error.
     output: Output,
     done: Mutex<blockraft_files::WriteProgress>,
     /// Blocks that can't be migrated, and have been reported.
@@ -34,12 +34,12 @@ pub(crate) struct BlockCopier<'a> {
 enum SkipReason {
     /// Every source said that it doesn't have the block.
     Missing,
-    /// A source's denylist blocks it.
+    /// The block is on a source's denylist.
     Denied,
     Other,
 }
 
-/// Whether the cluster is changed.
+/// Whether the migration changes the cluster or is a dry run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum MigrationRunMode {
     Move,
@@ -117,7 +117,7 @@ impl<'a> BlockCopier<'a> {
         self.progress.show(*done);
     }
 
-    /// The blocks that were put, or would be.
+    /// The number and size of the blocks put so far, or that a dry run would have put.
     pub(crate) fn done(&self) -> blockraft_files::WriteProgress {
         *self.done.lock()
     }
@@ -134,9 +134,9 @@ impl<'a> BlockCopier<'a> {
         }
     }
 
-    /// Reports a block that no Kubo returns, with each Kubo's reason.
+    /// Reports a block that no Kubo node returned, with each node's reason.
     pub(crate) fn leave_out_refused(&self, name: Multihash, cid: &Cid, reasons: &[String]) {
-        // Kubo has no status or code for these cases.
+        // Match on the message text, because Kubo has no distinct status or error code for denied or missing blocks.
         let cause = if reasons.iter().any(|reason| reason.contains("blocked and cannot be provided")) {
             SkipReason::Denied
         } else if reasons.iter().all(|reason| reason.contains("not found locally")) {
@@ -174,8 +174,9 @@ impl<'a> BlockCopier<'a> {
     }
 }
 
-/// The refusal that a client other than `admin` gets. Listing imports needs the same rights as changing keys or MFS,
-/// but changes nothing. Any other failure is left to the next request.
+/// Checks for admin rights, and returns the cluster's refusal if the client lacks them. The check lists imports, which
+/// needs the same rights as changing keys or MFS but changes nothing. Other errors are ignored; the next request will
+/// report them.
 pub(crate) async fn admin_refusal(client: &Client) -> Option<DagError> {
     client.imports().await.err().filter(|error| matches!(error, DagError::Refused { .. }))
 }

@@ -20,9 +20,9 @@ use crate::output::{Output, OutputFormat};
 /// How the cluster's existing pins match a requested pin.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ClusterPinMatch {
-    /// A complete pin has the root, the extent, the name and the metadata.
+    /// The cluster has a complete pin with the same root, extent, name and metadata.
     pub(crate) is_equal: bool,
-    /// A pin differs in its metadata alone.
+    /// The cluster has a pin that differs from the requested one only in its metadata.
     pub(crate) has_other_meta: bool,
     /// The cluster also has an unnamed pin, which would keep the blocks after the requested pin is removed.
     has_nameless: bool,
@@ -36,7 +36,8 @@ pub(crate) struct PinDifferenceCounts {
     pub(crate) other_expiry: u64,
 }
 
-/// Reports the differences. A dry run leaves out those that the migration would remove.
+/// Compares the source's pins with the cluster's, and reports the differences. A dry run omits differences that a real
+/// migration would resolve.
 pub(crate) async fn compare(
     copier: &BlockCopier<'_>,
     pins: &mut PinList,
@@ -115,7 +116,8 @@ async fn check_cluster(
     }
 }
 
-/// Looks up each pin of the source in the cluster, and returns how many it has and lacks.
+/// Looks up each of the source's pins in the cluster. Returns the number of matching pins and the number of missing
+/// pins.
 async fn check_source(client: &Client, pins: &mut PinList, output: &Output) -> Result<(u64, u64), CommandError> {
     let look = |pin: Result<ForeignPin, CommandError>| async move {
         let pin = pin?;
@@ -144,18 +146,20 @@ async fn check_source(client: &Client, pins: &mut PinList, output: &Output) -> R
     Ok((equal, lacking))
 }
 
-/// The pins that the cluster has only with an owner. An import doesn't rely on them, and adds its own.
+/// Tracks which pins exist in the cluster only under an owner. A migration doesn't rely on those, and adds its own pin.
 #[derive(Debug)]
 pub(crate) struct TenantOwnedPins {
     hasher: RandomState,
-    /// By the hash of root, extent and name: whether all such pins have an owner.
+    /// Maps the hash of a pin's root, extent and name to whether all of the cluster's pins with those values have an
+    /// owner.
     pins: BTreeMap<u64, bool>,
 }
 
 impl TenantOwnedPins {
     pub(crate) async fn of(client: &Client) -> Result<Self, CommandError> {
         let mut found = Self { hasher: RandomState::new(), pins: BTreeMap::new() };
-        // This check only avoids a needless listing. Errors are ignored, since the listing reports them.
+        // Fast path: if there are no owners, skip listing the pins. Errors are ignored here, since the listing reports
+        // them.
         if client.owners(None).await.is_ok_and(|owners| owners.is_empty()) {
             return Ok(found);
         }
@@ -212,5 +216,6 @@ const LOOKS_MAX: usize = 64;
 
 const NEVER: u64 = u64::MAX;
 
-/// How many pins are printed for each kind of difference. The migration has already printed those that failed.
+/// The maximum number of pins printed for each kind of difference. Pins that failed were already printed during the
+/// migration.
 const NAMED_MAX: u64 = 10;

@@ -20,7 +20,7 @@ pub(crate) struct KuboCredentials {
 }
 
 impl KuboCredentials {
-    /// The sources, with the credentials in each URL that has none of its own.
+    /// Returns the source URLs, with the credentials inserted into each URL that has none of its own.
     pub(crate) fn add_to(&self, sources: &[String]) -> Result<Vec<String>, CommandError> {
         let Some(path) = &self.credentials_file else { return Ok(sources.to_vec()) };
         let shown = escaped(path.display());
@@ -38,7 +38,8 @@ impl KuboCredentials {
     }
 }
 
-/// The file's line as the part of a URL before `@`, where a colon selects basic authentication.
+/// Converts the credentials file's line to a URL's user info (the part before `@`). A colon in it selects basic
+/// authentication.
 fn user_info(file: &str) -> Option<String> {
     let encoded = |text: &str| utf8_percent_encode(text, NON_ALPHANUMERIC).to_string();
     let basic = |text: &str| text.split_once(':').map(|(user, password)| [user, password].map(encoded).join(":"));

@@ -48,9 +48,11 @@ impl<'a> DagCopier<'a> {
         Self { sources, copier, claimed: watch::Sender::default() }
     }
 
-    /// Fetches absent blocks, and for a recursive pin those below them. Returns the first obstacle to a pin.
+    /// Fetches the `wanted` blocks that the cluster lacks and, for a recursive pin, their descendants. Returns the
+    /// first reason why the DAG can't be pinned, if any.
     ///
-    /// A dry run also looks below the blocks that the cluster has, since no pin tells it what is missing there.
+    /// A dry run also follows the links of blocks that the cluster has, because it adds no pin that would report
+    /// missing descendants.
     pub(crate) async fn fetch(
         &self,
         wanted: Vec<Cid>,
@@ -80,7 +82,7 @@ impl<'a> DagCopier<'a> {
         Ok(walk.obstacle)
     }
 
-    /// Claims all blocks atomically, so that two pins can't deadlock.
+    /// Reserves the blocks for this pin to copy. All are reserved atomically, so that two pins can't deadlock.
     async fn claim(&self, names: &[Multihash]) {
         let mut changes = self.claimed.subscribe();
         let take = |claimed: &mut BTreeSet<Multihash>| {

@@ -1,6 +1,6 @@
 //! Migrates Kubo's denylists, each into a named list of the cluster.
 //!
-//! A migration never lifts a takedown: it replaces a list only by a longer version of the same text.
+//! A migration never unblocks content: it replaces a stored list only if the new text starts with the stored text.
 
 use std::env;
 use std::fs::{self, File};
@@ -18,7 +18,8 @@ use crate::exit::{CliExitCode, CommandError};
 use crate::migration::block_copier::MigrationRunMode;
 use crate::output::Output;
 
-/// Stores the lists that a Kubo with this repository obeys. Call it before the first block is copied.
+/// Stores in the cluster all denylists that Kubo would apply with this repository. Call this before the first block is
+/// copied.
 pub(crate) async fn migrate(
     client: &Client,
     effect: MigrationRunMode,
@@ -39,7 +40,7 @@ pub(crate) async fn migrate(
     Ok(())
 }
 
-/// The lists of the repository, of the user and of the machine.
+/// Finds Kubo's denylist files in the repository, in the user's config directory and in `/etc/ipfs/denylists`.
 fn find(repository: &Path, output: &Output) -> Result<Vec<PathBuf>, CommandError> {
     let mut files = Vec::new();
     let own = repository.join("denylists");
@@ -48,7 +49,7 @@ fn find(repository: &Path, output: &Output) -> Result<Vec<PathBuf>, CommandError
     let user = env::var_os("XDG_CONFIG_HOME").filter(|path| !path.is_empty()).map(PathBuf::from);
     let user = user.or_else(|| Some(env::home_dir()?.join(".config"))).map(|path| path.join("ipfs/denylists"));
     for directory in user.into_iter().chain([PathBuf::from("/etc/ipfs/denylists")]) {
-        // The command may run as another user than Kubo did.
+        // Only warn if a directory is unreadable: this command may run as a different user than Kubo did.
         if let Err(error) = collect(&directory, &mut files) {
             output.warn(format_args!("{} was not checked for denylists: {error}", escaped(directory.display())));
         }
@@ -56,7 +57,7 @@ fn find(repository: &Path, output: &Output) -> Result<Vec<PathBuf>, CommandError
     Ok(files)
 }
 
-/// Like Kubo, takes the files `*.deny` at any depth, and enters no link to a directory.
+/// Recursively collects the `*.deny` files in `directory`. Like Kubo, it doesn't follow symlinks to directories.
 fn collect(directory: &Path, files: &mut Vec<PathBuf>) -> io::Result<()> {
     let mut entries = match fs::read_dir(directory) {
         Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => return Ok(()),
@@ -73,7 +74,7 @@ fn collect(directory: &Path, files: &mut Vec<PathBuf>) -> io::Result<()> {
     Ok(())
 }
 
-/// The text of a valid list; `None` if it has no rule.
+/// Reads and validates a denylist file, and returns its text; `None` if it has no rules.
 fn read(file: &Path, output: &Output) -> Result<Option<String>, CommandError> {
     let shown = escaped(file.display());
     let rules = File::open(file).and_then(|file| text::read(file, VALUE_BYTES_MAX as u64));
@@ -89,7 +90,8 @@ fn read(file: &Path, output: &Output) -> Result<Option<String>, CommandError> {
     Ok((!list.is_empty()).then_some(rules))
 }
 
-/// Returns the key of the list, and whether the cluster already had all of `rules` there.
+/// Stores a denylist as a cluster setting. Returns the setting's key, and whether the setting already contained all of
+/// `rules`.
 async fn store(
     client: &Client,
     effect: MigrationRunMode,
@@ -118,7 +120,8 @@ fn begins_with_lines(text: &str, start: &str) -> bool {
     start.trim_end().lines().all(|line| lines.next().map(str::trim_end) == Some(line.trim_end()))
 }
 
-/// `http_denylist.kubo-NAME` for `NAME.deny`, with a number from the second choice on.
+/// Returns the setting key for a denylist file: `http_denylist.kubo-NAME` for `NAME.deny`. A `number` above 1 is
+/// appended, to avoid a key that is taken.
 fn key_for(file: &Path, number: u32) -> String {
     let stem = file.file_stem().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
     let allowed = |letter: char| if letter.is_ascii_alphanumeric() || letter == '_' { letter } else { '-' };
@@ -126,5 +129,6 @@ fn key_for(file: &Path, number: u32) -> String {
     if number == 1 { format!("{DENYLIST}.kubo-{name}") } else { format!("{DENYLIST}.kubo-{name}-{number}") }
 }
 
-/// Leaves space for the prefix and the number in a name of 64 characters.
+/// The maximum number of characters taken from a denylist's file name. Leaves space for the prefix and the number
+/// within the 64-character limit.
 const NAME_LETTERS_MAX: usize = 48;

@@ -156,7 +156,8 @@ fn find(path: &Path) -> Result<PathBuf, CommandError> {
     Ok(dir)
 }
 
-/// The block files of a shard; none for a file beside the shards. Links are followed, as by Kubo: every block is verified.
+/// Lists the block files in a shard directory; empty if `shard` is a plain file. Follows symlinks as Kubo does, which
+/// is safe because every block is verified.
 fn files_of(shard: &Path) -> io::Result<Vec<Entry>> {
     if fs::metadata(shard)?.is_dir() { sorted(BlockDirectoryEntries::of_shard(shard)?) } else { Ok(Vec::new()) }
 }
@@ -167,13 +168,14 @@ fn sorted(entries: BlockDirectoryEntries) -> io::Result<Vec<Entry>> {
     Ok(entries)
 }
 
-/// The block of a key. Repositories of old releases name some blocks by CID, and others by multihash.
+/// Decodes a flatfs key into the block's multihash. In repositories of old Kubo releases, some keys are CIDs and others
+/// are multihashes.
 fn name_of(key: &str) -> Option<Multihash> {
     let bytes = decode_key(key)?;
     Multihash::from_bytes(&bytes).ok().or_else(|| Cid::from_bytes(&bytes).ok()?.multihash().copied())
 }
 
-/// Puts the blocks that the cluster lacks, and returns the number of the others.
+/// Puts the blocks that the cluster lacks, and returns how many blocks it already had.
 async fn take_over(copier: &BlockCopier<'_>, files: &[(Multihash, PathBuf)]) -> Result<u64, CommandError> {
     let names: Vec<Multihash> = files.iter().map(|(name, _)| *name).collect();
     let mut present = 0;

@@ -9,25 +9,25 @@ use serde::{Deserialize, Serialize};
 
 use crate::exit::causes;
 
-/// A pin to migrate. A line of Kubo's `pin/ls` has the first three fields.
+/// A pin to migrate. Kubo's `pin/ls` output supplies only the first three fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub(crate) struct ForeignPin {
-    /// The root as it was written, perhaps with a hash function that is unknown here.
+    /// The root CID as the source wrote it. It may use a hash function that blockraft doesn't support.
     pub(crate) cid: String,
     #[serde(rename = "Type")]
     pub(crate) kind: ForeignPinKind,
-    /// Empty without a name.
+    /// The pin's name; empty if it has none.
     #[serde(default)]
     pub(crate) name: String,
     #[serde(default)]
     pub(crate) meta: BTreeMap<String, String>,
-    /// In milliseconds since 1970, like `expires`.
+    /// The creation time, in milliseconds since 1970, like `expires`.
     pub(crate) created: Option<u64>,
     pub(crate) expires: Option<u64>,
-    /// The line in the pinset; `None` for a pin of Kubo.
+    /// The pin's line number in the pinset file; `None` for a pin listed by Kubo.
     pub(crate) line: Option<u64>,
-    /// Why that line can't be read.
+    /// Why the pin's line in the pinset file couldn't be parsed, if it couldn't.
     pub(crate) flaw: Option<String>,
 }
 
@@ -52,7 +52,7 @@ impl ForeignPin {
         self.kind == ForeignPinKind::Shard || self.expires.is_some_and(|expires| expires <= now)
     }
 
-    /// The request for the pin, or why the cluster would refuse it.
+    /// Returns the root and options with which to add this pin, or the reason why the cluster would refuse it.
     pub(crate) fn request(&self) -> Result<(Cid, PinOptions), String> {
         if let Some(flaw) = &self.flaw {
             return Err(flaw.clone());
@@ -66,7 +66,8 @@ impl ForeignPin {
         let options = PinOptions::new(self.extent());
         let options = match self.line {
             None => options.named(&self.name),
-            // `/pins` shows a pin with this placeholder name as nameless, and omits pins that have no name at all.
+            // Give an unnamed pin a placeholder name: the `/pins` API omits pins without a name, but lists this
+            // placeholder as unnamed.
             Some(_) if self.name.is_empty() && self.kind == ForeignPinKind::Recursive => {
                 options.named(PIN_REQUEST_NOTE).exact_cid()
             }

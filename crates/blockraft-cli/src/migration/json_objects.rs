@@ -7,11 +7,12 @@ use blockraft_input::text;
 use encoding_rs::Encoding;
 use encoding_rs_io::DecodeReaderBytesBuilder;
 
-/// The objects of a text: one after the other or in an array, each in one line or in many.
+/// Reads JSON objects from a text. They may follow each other or be in an array, and each may span one or many lines.
 ///
 /// The text is UTF-8, or UTF-16 with a byte order mark.
 ///
-/// A line of other text is an item too, and so is the missing end of an array. The caller's parser refuses those.
+/// A line that isn't an object is returned as an item too, and so is a missing closing bracket of the array. The
+/// caller's parser rejects those items.
 pub(crate) struct JsonObjectReader<'a> {
     bytes: Peekable<io::Bytes<BufReader<Box<dyn Read + 'a>>>>,
     is_utf16: bool,

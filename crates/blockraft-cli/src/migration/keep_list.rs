@@ -13,7 +13,8 @@ use crate::file_failure::file_failure;
 /// The DAG under construction. Its memory use grows with the logarithm of the number of blocks.
 #[derive(Debug, Default)]
 pub(super) struct KeepAllBlocksDag {
-    /// The links that aren't in a list block yet, for each level from the leaves up.
+    /// For each level of the DAG, from the leaves up: the links that haven't been written to a list block (an inner
+    /// node) yet.
     levels: Vec<Vec<Cid>>,
     /// List blocks that have yet to be stored.
     unstored: Vec<Block>,

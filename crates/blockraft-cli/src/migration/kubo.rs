@@ -1,7 +1,7 @@
 //! Migrates pins and their blocks from running Kubo nodes: the pins and MFS of one node, or a pinset.
 //!
-//! Only absent blocks are fetched, and when the cluster refuses a pin, it names the blocks that are missing below
-//! present ones. So an interrupted migration can resume without storing its progress.
+//! Only absent blocks are fetched. When the cluster refuses an incomplete pin, its error lists the missing descendants
+//! of blocks that it already has. So an interrupted migration can resume without storing its progress.
 
 use std::path::Path;
 use std::time::Duration;
@@ -62,9 +62,9 @@ struct KuboMigration<'a> {
     client: &'a Client,
     copier: &'a BlockCopier<'a>,
     dag_copier: DagCopier<'a>,
-    /// Only a dry run needs these.
+    /// The pins that exist in the cluster only under an owner. Needed only in a dry run.
     owned: Option<TenantOwnedPins>,
-    /// Whether a dry run must look at the blocks of existing pins too, because some block is lost.
+    /// Whether a dry run must also check the blocks of pins that already exist, because the cluster has lost a block.
     checks_existing_pins: bool,
     /// The cluster's time at the start, in milliseconds since 1970.
     started: u64,
@@ -115,7 +115,7 @@ pub(crate) async fn run(
         output.remark(format_args!("{skipped} pins skipped: they have expired, or are part of another pin"));
     }
     if let (MigrationRunMode::Move, PinListSource::Kubo(rpc)) = (copier.effect, from) {
-        // Kubo may have got further pins meanwhile.
+        // List the pins again, since pins may have been added to Kubo during the migration.
         pins = listed(rpc).await?;
     }
     let PinDifferenceCounts { lacking, only_in_cluster, other_expiry } = compare(copier, &mut pins, output).await?;
@@ -155,7 +155,7 @@ fn unlisted(address: &str, error: &RpcError) -> CommandError {
 }
 
 impl KuboMigration<'_> {
-    /// Direct pins come first, and pins that wait for an unresponsive Kubo last.
+    /// Migrates all pins: direct pins first, and pins that had to wait for an unresponsive Kubo last.
     async fn all(
         &self,
         pins: &mut PinList,
@@ -166,11 +166,13 @@ impl KuboMigration<'_> {
         let mut changes = self.dag_copier.sources.changes();
         for extent in [PinExtent::Direct, PinExtent::Recursive] {
             let pins = pins.read()?.filter(|pin| !pin.as_ref().is_ok_and(|pin| pin.extent() != extent));
-            // A dry run stores nothing, so a second attempt at a pin would count its blocks again.
+            // Don't postpone pins in a dry run: it stores nothing, so a second attempt at a pin would count its blocks
+            // twice.
             let postponed = (self.copier.effect != MigrationRunMode::DryRun).then_some(&mut postponed);
             self.round(pins, postponed, counts, output).await?;
         }
-        // Pins for a Kubo that soon responds again must not queue behind pins for a Kubo that stays unresponsive.
+        // Retry the postponed pins whenever a Kubo responds again, so that its pins don't queue behind those of a Kubo
+        // that stays unresponsive.
         for _ in 0..REPETITIONS_MAX {
             if postponed.read()?.next().is_none() || timeout(RETURN_TIME_MAX, changes.changed()).await.is_err() {
                 break;
@@ -235,14 +237,15 @@ impl KuboMigration<'_> {
         })
     }
 
-    /// Fetches the missing blocks of a pin, and sets it.
+    /// Fetches the missing blocks of a pin, and adds the pin to the cluster.
     async fn take_over(&self, pin: &ForeignPin, search: &BlockSearch) -> Result<MigrationOutcome, DagCopyError> {
         let (root, options) = match pin.request() {
             _ if pin.is_needless(self.started) => return Ok(MigrationOutcome::Skipped),
             Ok(request) => request,
             Err(reason) => return Ok(MigrationOutcome::Failed(reason)),
         };
-        // In a real run, the catalog makes this comparison when the pin is added.
+        // Dry run only: check whether the cluster already has this pin. In a real run, the catalog checks that when the
+        // pin is added.
         if self.owned.as_ref().is_some_and(|owned| !owned.contains(&root, pin)) {
             let found = ClusterPinMatch::find(self.client, &root, &options).await?;
             if found.is_equal && self.checks_existing_pins {
@@ -336,7 +339,8 @@ impl KuboMigration<'_> {
         if barred.is_some() {
             return Ok(MergeResult { barred, ..MergeResult::default() });
         }
-        // Pinning reports the missing blocks, including those below present ones.
+        // Copy the MFS blocks by migrating a pin of the MFS root: pinning reports the missing blocks, including
+        // descendants of blocks that are present.
         let pin = ForeignPin { cid: root.to_string(), name: MFS_PIN.to_owned(), ..ForeignPin::default() };
         let fetched = match self.take_over(&pin, &BlockSearch::new(UnresponsiveKuboPolicy::Wait)).await {
             Err(DagCopyError::Command(failure)) => return Err(failure),
@@ -347,7 +351,8 @@ impl KuboMigration<'_> {
         }
         let mut merged =
             merge(self.copier, &DryRunBlockAccess { client, sources: &self.dag_copier.sources }, root).await?;
-        // Only a real run, which adds pins, can find the paths that the missing blocks belong to.
+        // Report the failure without a path: only a real run, which adds pins, can find the paths that the missing
+        // blocks belong to.
         if let Some(MigrationOutcome::Failed(reason)) = fetched {
             merged.failed.push(("a part".to_owned(), CommandError::new(CliExitCode::Failed, reason)));
         }
@@ -358,9 +363,10 @@ impl KuboMigration<'_> {
 /// The maximum number of pins that are migrated concurrently.
 const PINS_MAX: usize = 32;
 
-/// How often a pin may be postponed again. Otherwise a Kubo that responds late to every request would postpone its pins
-/// for ever.
+/// The maximum number of times that a pin is postponed again. Without a limit, a Kubo that responds late to every
+/// request would postpone its pins for ever.
 const REPETITIONS_MAX: usize = 4;
 
-/// After this time, an unresponsive Kubo is asked for the other blocks too: perhaps only one request hangs.
+/// How long postponed pins wait for an unresponsive Kubo to respond again. After that, it is asked for their blocks
+/// anyway, since perhaps only one request hangs.
 const RETURN_TIME_MAX: Duration = Duration::from_secs(5);

@@ -38,12 +38,14 @@ struct MfsItem {
 enum MergeOutcome {
     Added(EntryKind),
     Present,
-    /// The cluster has a directory at the path, and the entries are merged.
+    /// The cluster already has a directory at this path, so the two directories are merged entry by entry.
     ByEntries,
     Failed(CommandError),
 }
 
-/// The caller has an import open, and `blocks` has all blocks below `theirs` that Kubo has. A dry run publishes nothing.
+/// Merges Kubo's MFS root `theirs` into the cluster's MFS. A dry run publishes nothing.
+///
+/// The caller must have an import open, and `blocks` must provide every block below `theirs` that Kubo has.
 pub(super) async fn merge(
     copier: &BlockCopier<'_>,
     blocks: &dyn BlockAccess,
@@ -80,7 +82,8 @@ pub(super) async fn merge(
 }
 
 impl MergeResult {
-    /// Counts a published item, and returns its children that still have to be merged.
+    /// Records the outcome of an item whose batch was published, and returns the item's children that still have to be
+    /// merged.
     async fn note(
         &mut self,
         blocks: &dyn BlockAccess,
@@ -177,12 +180,13 @@ async fn merge_item<'a>(
     }
 }
 
-/// The failure of one entry.
+/// Creates the error for an MFS entry that couldn't be migrated.
 fn failed(error: &(dyn std::error::Error + 'static)) -> CommandError {
     CommandError::new(CliExitCode::Failed, causes(error)).caused_by(error)
 }
 
-/// The usual message for an incomplete pin names the root, which would mean nothing to the user here.
+/// Describes why an entry couldn't be pinned. The usual message for an incomplete pin quotes the root CID, which would
+/// mean nothing to the user here.
 fn reason_of(error: &DagError) -> String {
     match error {
         DagError::Incomplete { missing, .. } if let Some(first) = missing.first() => {
@@ -197,8 +201,8 @@ pub(super) const fn is_barring(error: &DagError) -> bool {
     matches!(error, DagError::Refused { .. })
 }
 
-/// Returns whether the MFS reference was moved to the new root. If not, the leader releases the pin, or has already
-/// released it too early.
+/// Pins `root`, and moves the MFS reference from `expected` to it. Returns whether the reference was moved. If it
+/// wasn't, the pin needs no cleanup: the leader removes it, or already removed it before the move.
 pub(crate) async fn publish(client: &Client, expected: Option<Cid>, root: Cid) -> Result<bool, DagError> {
     client.pin_set().add(&root, &PinOptions::default().named(MFS_PIN).exact_cid()).await?;
     let change = ReferenceChange { name: MFS_REFERENCE.to_owned(), expected, target: Some(root) };
@@ -208,8 +212,9 @@ pub(crate) async fn publish(client: &Client, expected: Option<Cid>, root: Cid) -
     }
 }
 
-/// How often a batch is tried while other clients change MFS.
+/// The maximum number of attempts to publish a batch while other clients change MFS concurrently.
 pub(crate) const ATTEMPTS_MAX: usize = 100;
 
-/// The number of entries in a batch. The draft keeps one version of the parent directory for each entry.
+/// The maximum number of entries in a batch. Until the batch is published, one version of the parent directory is kept
+/// per entry.
 const BATCH: usize = 256;

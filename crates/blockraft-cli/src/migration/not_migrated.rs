@@ -21,7 +21,7 @@ use crate::migration::pin_list::PinList;
 use crate::migration::rpc::{KuboRpc, RpcError};
 use crate::output::Output;
 
-/// Whether `--keys` reports on the keys of the only source.
+/// Whether the source's keys are already reported by `--keys`, which applies only to a migration from a single source.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum KeyMigrationReporting {
     Reported,
@@ -60,7 +60,7 @@ async fn of_kubo(
         warn_of_keys(source, &names.map(str::to_owned).collect::<Vec<_>>(), keys, output);
     });
     let settings = match settings {
-        // Old Kubo versions have no such section.
+        // Not an error: old Kubo versions don't have the requested config section.
         Err(RpcError::Refused { status: 500, message }) if message.contains("to get config value") => Ok(()),
         settings => settings.map(|settings| warn_of_settings(source, &settings["Value"], output)),
     };
@@ -79,7 +79,8 @@ async fn of_kubo(
     listed.and(settings).map_err(told)
 }
 
-/// Warns of the key of a private network, which keeps Kubo from serving its content to everyone.
+/// Warns that the repository's `swarm.key` isn't migrated. That private network key is what keeps Kubo from serving its
+/// content to everyone.
 pub(crate) fn of_restrictions(repository: &Path, output: &Output) {
     let key = repository.join("swarm.key");
     let shown = escaped(key.display());
@@ -141,11 +142,11 @@ fn warn_of_settings(source: &str, import: &Value, output: &Output) {
     }
 }
 
-/// The roots of a pinset, in eight bytes each.
+/// The set of a pinset's root CIDs, stored as 8-byte hashes.
 #[derive(Default)]
 struct PinsetRoots {
     hasher: RandomState,
-    /// Sorted.
+    /// The hashes of the roots, sorted.
     hashes: Vec<u64>,
 }
 
@@ -157,7 +158,7 @@ impl PinsetRoots {
         Ok(roots)
     }
 
-    /// The hash is the same for all CID versions and encodings of a root.
+    /// Hashes the pin's root. The hash is the same for all CID versions and encodings of that root.
     fn hash(&self, pin: &ForeignPin) -> u64 {
         let root = pin.cid.parse::<Cid>();
         self.hasher.hash_one(root.as_ref().map(|root| (root.codec(), root.target())).map_err(|_| &pin.cid))

@@ -33,7 +33,7 @@ impl PinList {
         self.file.write_all(b"\n").map_err(unusable)
     }
 
-    /// All pins, from the first.
+    /// Iterates over all pins, from the start of the list.
     pub(crate) fn read(&mut self) -> Result<impl Iterator<Item = Result<ForeignPin, CommandError>>, CommandError> {
         self.file.rewind().map_err(unusable)?;
         let mut lines = BufReader::new(self.file.get_ref());
@@ -57,5 +57,6 @@ fn unusable(error: io::Error) -> CommandError {
     CommandError::failed("keeping the pins in a temporary file", &error).hint("set TMPDIR to use another directory")
 }
 
-/// Enough for the longest object of a pinset, even when it is quoted in an error.
+/// The maximum length of a line in the temporary file. Enough for the longest pinset object, even when it is quoted in
+/// an error.
 const LINE_BYTES_MAX: u64 = 4 << 20;

@@ -66,8 +66,8 @@ fn list(source: impl Read, attempt: &str) -> Result<PinList, CommandError> {
             dropped.pop_last();
         }
         first_flaw = first_flaw.or_else(|| Some(format!("line {line}: {}", escaped(pin.flaw.as_ref()?))));
-        // A page of `/pins` must include all pins of its oldest millisecond, and many pins may share a whole second, so
-        // spread them over that second.
+        // Spread whole-second timestamps over that second's milliseconds. A page of `/pins` must include all pins of
+        // its oldest millisecond, so too many pins must not share one.
         pin.created = pin.created.map(|time| if time % 1_000 == 0 { time + count % 1_000 } else { time });
         count += 1;
         has_pin |= !pin.cid.is_empty();
@@ -91,7 +91,7 @@ fn list(source: impl Read, attempt: &str) -> Result<PinList, CommandError> {
     Ok(pins)
 }
 
-/// Whether a line can't be part of a pin, such as the messages of a container's start script.
+/// Whether a line is unrelated text that can't be part of a pin, such as a message from a container's start script.
 fn is_banner(text: &[u8]) -> bool {
     !text.is_empty() && !text.iter().any(|byte| b"{}\"".contains(byte)) && !starts_with_cid(text)
 }
@@ -101,7 +101,8 @@ fn starts_with_cid(text: &[u8]) -> bool {
     text.split_whitespace().next().is_some_and(|word| word.trim_start_matches("/ipfs/").parse::<Cid>().is_ok())
 }
 
-/// Names a pin list of another format, and says how to convert it. `text` may be truncated.
+/// Detects a pin list in an unsupported format, and returns a message that says which format it is and how to convert
+/// it. `text` may be truncated.
 fn other_format(text: &[u8]) -> Option<&'static str> {
     match text.split(|byte| *byte == b'"').nth(1) {
         _ if starts_with_cid(text) => Some("this is a plain CID; convert a list of CIDs with `jq -R '{cid: .}'`"),
@@ -128,13 +129,13 @@ struct ExportedPin {
     meta: Option<BTreeMap<String, Value>>,
     timestamp: Option<String>,
     expire_at: Option<String>,
-    /// Only in the output of `ipfs-cluster-ctl status`.
+    /// Present only in the output of `ipfs-cluster-ctl status`; used to recognise that format.
     peer_map: Option<Value>,
     #[serde(flatten)]
     others: BTreeMap<String, Value>,
 }
 
-/// Returns the names of the fields that have content and aren't migrated.
+/// Parses one pinset object into `pin`. Returns the names of the non-empty fields that aren't migrated.
 fn fill(pin: &mut ForeignPin, text: &[u8]) -> Result<Vec<String>, String> {
     let mut exported: ExportedPin = serde_json::from_slice(text).map_err(|error| match text {
         _ if let Some(format) = other_format(text) => format.to_owned(),
@@ -166,7 +167,7 @@ fn fill(pin: &mut ForeignPin, text: &[u8]) -> Result<Vec<String>, String> {
     }
     let kind = exported.kind.map_or_else(|| "pin".to_owned(), |kind| kind.to_string());
     pin.kind = match (kind.trim_matches('"'), exported.mode.as_deref().unwrap_or_default()) {
-        // A meta pin names the root of a sharded DAG. Its mode means nothing.
+        // An IPFS Cluster meta pin points to the root of a sharded DAG, so it is recursive whatever its mode says.
         ("2" | "pin", "" | "recursive") | ("4" | "meta-pin", _) | ("recursive", "") => ForeignPinKind::Recursive,
         ("2" | "pin", "direct") | ("direct", "") => ForeignPinKind::Direct,
         ("8" | "clusterdag-pin" | "16" | "shard-pin" | "indirect", _) => ForeignPinKind::Shard,
@@ -175,11 +176,12 @@ fn fill(pin: &mut ForeignPin, text: &[u8]) -> Result<Vec<String>, String> {
     pin.created = milliseconds("timestamp", exported.timestamp)?;
     pin.expires = milliseconds("expire_at", exported.expire_at)?;
     if exported.mode.is_some() {
-        // IPFS Cluster derives the mode from `max_depth`, so no information is lost.
+        // Don't report `max_depth` as dropped: IPFS Cluster derives the mode from it, so no information is lost.
         exported.others.remove("max_depth");
     }
     let filled = exported.others.into_iter().filter(|(_, value)| !is_empty(value)).map(|(field, _)| field);
-    // The key holds the expiry that was first requested. The pin may have been renewed since, so it isn't applied.
+    // `EXPIRY_KEY` in the metadata holds the expiry that was first requested. The pin may have been renewed since, so
+    // that expiry is reported instead of applied.
     let drops_expiry = pin.expires.is_none() && pin.meta.contains_key(EXPIRY_KEY);
     Ok(filled.chain(drops_expiry.then(|| format!("the expiry in {EXPIRY_KEY} (set expire_at)"))).collect())
 }
@@ -194,7 +196,8 @@ fn is_empty(value: &Value) -> bool {
     }
 }
 
-/// Both the year 1 and the start of 1970 stand for no time.
+/// Parses a timestamp into milliseconds since 1970. The year 1 and the start of 1970 both mean "not set", and give
+/// `None`.
 fn milliseconds(field: &str, text: Option<String>) -> Result<Option<u64>, String> {
     let Some(text) = text else { return Ok(None) };
     let (seconds, nanoseconds) = date::parse(&text).map_err(|error| format!("{field}: {error}"))?;
@@ -205,7 +208,7 @@ fn milliseconds(field: &str, text: Option<String>) -> Result<Option<u64>, String
 /// The metadata key in which a pin request to a blockraft cluster states its expiry.
 const EXPIRY_KEY: &str = "blockraft.expires";
 
-/// The maximum number of fields that the warning lists.
+/// The maximum number of field names in the warning about fields that aren't migrated.
 const FIELDS_MAX: usize = 32;
 
 const FIELD_CHARS_MAX: usize = 64;

@@ -24,7 +24,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::exit::{CommandError, causes};
 
-/// The RPC at one address. Requests share connections.
+/// A client for Kubo's RPC API at one address. Requests share connections.
 #[derive(Clone, Debug)]
 pub(crate) struct KuboRpc {
     client: Client<HttpConnector, Empty<Bytes>>,
@@ -68,7 +68,7 @@ pub(crate) enum RpcError {
     /// A block is too long.
     #[error("the block has more than {bytes_max} bytes")]
     TooLong {
-        /// The limit.
+        /// The maximum block length in bytes.
         bytes_max: usize,
     },
     /// The response can't be written to a temporary file.
@@ -77,11 +77,12 @@ pub(crate) enum RpcError {
 }
 
 impl KuboRpc {
-    /// Checks an address as a user writes it.
+    /// Validates an RPC address as the user typed it, and creates a client for it.
     pub(crate) fn new(text: &str) -> Result<Self, CommandError> {
         // Errors don't quote the text, because it may contain a password.
         let usage = |message: &str| CommandError::usage(format!("--from: {message}"));
-        // The parser would cut a password at `#`, and take the user name for the host.
+        // Reject an `@` outside the URL's authority: the parser would cut a password at `#`, and mistake the user name
+        // for the host.
         let uri = text.parse::<Uri>().ok().filter(|uri| {
             uri.authority().map_or(0, |authority| authority.as_str().matches('@').count()) == text.matches('@').count()
         });
@@ -101,7 +102,8 @@ impl KuboRpc {
         let (credentials, host) = authority.as_str().rsplit_once('@').unwrap_or(("", authority.as_str()));
         let authorization =
             (!credentials.is_empty()).then(|| authorization(credentials).ok_or_else(malformed)).transpose()?;
-        // A bracket that opens in the credentials may close in the host, which is then invalid alone.
+        // Validate the host again without the credentials: a bracket that opens in the credentials may close in the
+        // host, which is then invalid on its own.
         let address = Some(format!("http://{host}")).filter(|address| address.parse::<Uri>().is_ok());
         Ok(Self { client, address: address.ok_or_else(malformed)?, authorization, heard: Arc::default() })
     }
@@ -128,13 +130,14 @@ impl KuboRpc {
         }
     }
 
-    /// Why the server supplies no blocks at all, if that is so. Any Kubo has the empty inline block.
+    /// Checks whether the server can supply blocks at all, and returns the error if it can't. Requests the empty inline
+    /// block, which every Kubo has.
     pub(crate) async fn outage(&self) -> Option<RpcError> {
         match self.body("block/get?arg=bafkqaaa&offline=true", 0).await.err()? {
             RpcError::TooLong { .. } => {
                 Some(RpcError::OtherServer("the server sent data that doesn't match the requested block"))
             }
-            // Kubo ran the command, or the server is busy.
+            // Not an outage: Kubo ran the command, or the server is only busy.
             RpcError::Refused { status: 429 | 500 | 503, .. } | RpcError::Late => None,
             error => Some(error),
         }
@@ -180,7 +183,7 @@ impl KuboRpc {
         Err(RpcError::Refused { status: status.as_u16(), message })
     }
 
-    /// The bytes of a block that the server has. The server doesn't ask its network.
+    /// Fetches a block from Kubo's local store. Kubo doesn't search the IPFS network for it.
     pub(crate) async fn block(&self, cid: &Cid, bytes_max: usize) -> Result<Bytes, RpcError> {
         self.body(&format!("block/get?arg={cid}&offline=true"), bytes_max).await
     }
@@ -240,7 +243,8 @@ impl KuboRpc {
     }
 }
 
-/// The next bytes of a response. Kubo reports a failure after the first bytes in a trailer.
+/// Reads the next chunk of a response body. If Kubo fails after it has started the body, it reports the error in an
+/// HTTP trailer.
 async fn next_piece(body: &mut Incoming) -> Result<Option<Bytes>, RpcError> {
     let Some(frame) = timeout(RESPONSE_TIMEOUT, body.frame()).await.map_err(|_| RpcError::Late)? else {
         return Ok(None);
@@ -253,7 +257,7 @@ async fn next_piece(body: &mut Incoming) -> Result<Option<Bytes>, RpcError> {
     Ok(Some(frame.into_data().unwrap_or_default()))
 }
 
-/// The header for `USER:PASSWORD` or `TOKEN` in a URL.
+/// Builds the `Authorization` header from a URL's `USER:PASSWORD` or `TOKEN`.
 fn authorization(credentials: &str) -> Option<HeaderValue> {
     let secret: Vec<u8> = percent_decode_str(credentials).collect();
     let text = if credentials.contains(':') {
@@ -273,7 +277,8 @@ const NOT_JSON: RpcError = RpcError::OtherServer("the response is not a JSON obj
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How long the server may send nothing. Kubo counts many pins before the first line.
+/// The maximum time that the server may send nothing. It is long because Kubo goes through many pins before it sends
+/// the first line of a listing.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(120);
 
 const MESSAGE_BYTES_MAX: usize = 64 << 10;

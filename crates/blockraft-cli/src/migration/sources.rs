@@ -31,7 +31,7 @@ pub(crate) struct KuboSources {
 #[derive(Debug)]
 pub(crate) struct BlockSearch {
     on_silence: UnresponsiveKuboPolicy,
-    /// The sources that didn't return the block when they were last asked for this pin.
+    /// The indexes of the Kubo nodes that failed to return the last block requested from them for this pin.
     lacking: Mutex<BTreeSet<usize>>,
 }
 
@@ -57,9 +57,9 @@ struct KuboSource {
     block_max: usize,
     state: Mutex<KuboSourceState>,
     changes: watch::Sender<()>,
-    /// How long the last block took.
+    /// How long the last successful block request to this Kubo took.
     pace: Mutex<Duration>,
-    /// Each request under way holds a clone.
+    /// Counts the requests in flight: each one holds a clone of this `Arc`.
     requests: Arc<()>,
 }
 
@@ -142,7 +142,7 @@ impl KuboSource {
         self.state.lock().clone()
     }
 
-    /// `None` if the source is unresponsive.
+    /// Requests a block from this Kubo. Returns `None` instead of waiting if the Kubo is unresponsive.
     async fn ask_briefly(self: &Arc<Self>, cid: &Cid) -> Option<Result<Block, String>> {
         if self.state() == KuboSourceState::Silent {
             return None;
@@ -170,14 +170,14 @@ impl KuboSource {
         let start = Instant::now();
         let _under_way = Arc::clone(&self.requests);
         let response = match self.rpc.block(cid, self.block_max).await {
-            // The server may have closed an idle connection just then.
+            // Retry once: the server may have closed an idle connection just as the request was sent.
             Err(RpcError::Unreachable { .. } | RpcError::Broken(_)) => self.rpc.block(cid, self.block_max).await,
             response => response,
         };
         let (is_gone, needs_check) = match &response {
             Err(RpcError::Unreachable { source, .. }) if source.is_connect() => (true, false),
             Err(RpcError::Late) => (self.rpc.heard() == heard, false),
-            // Kubo ran the command, so the failure is about this block.
+            // Status 500 means that Kubo ran the command, so only this block failed, not the server.
             Err(RpcError::Refused { status: 500, .. }) => (false, false),
             _ => (false, true),
         };
@@ -187,7 +187,8 @@ impl KuboSource {
         if block.is_ok() {
             *self.pace.lock() = start.elapsed();
         }
-        // A wrong port, wrong credentials or a tunnel to a stopped Kubo would fail every block in the same way.
+        // Check whether the server can supply any block: a wrong port, wrong credentials or a tunnel to a stopped Kubo
+        // would fail every block in the same way.
         let outage = if block.is_err() && needs_check { self.rpc.outage().await } else { None };
         let (state, block) = match (outage.map(|error| self.rpc.blame(&error)), block) {
             (Some(reason), _) => (KuboSourceState::Gone(reason.clone()), Err(reason)),

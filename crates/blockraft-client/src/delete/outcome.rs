@@ -9,9 +9,9 @@ use crate::unavailable::Unavailable;
 /// The effect of a delete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum DeleteOutcome {
-    /// The delete made the block invisible.
+    /// The block existed and was deleted: reads no longer see it.
     Deleted,
-    /// The block was not visible before.
+    /// The block was already absent.
     Absent,
 }
 

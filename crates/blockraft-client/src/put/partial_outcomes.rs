@@ -60,7 +60,8 @@ impl<'a> PartialPutOutcomes<'a> {
                 }
                 Some(Err(PutError::Unavailable(self.pool.too_late(&mut attempts))))
             }
-            // The protocol uses the same refusal for a used request id and for an expired session.
+            // The protocol reports an already used request id as `SessionExpired` too. The put may therefore have been
+            // applied, so ask for its outcome again.
             Err(ClusterRequestError::Refused { reason: GiveUpReason::SessionExpired, .. }) => {
                 self.outcome(&put, &mut RetryState::new(STEP_TIME)).await.map(Ok)
             }
@@ -76,8 +77,9 @@ impl<'a> PartialPutOutcomes<'a> {
     }
 }
 
-/// The maximum extra time that a put gets after its last attempt.
+/// The maximum time spent determining a put's outcome after its last attempt.
 pub(super) const OUTCOME_QUERY_TIME: Duration = Duration::from_secs(30);
 
-/// The time for all attempts of one request. After a refusal for lack of space, the last response may come later.
+/// The timeout, including retries, for each request sent to determine an outcome. After a refusal for lack of space,
+/// the last response may come later.
 const STEP_TIME: Duration = Duration::from_secs(3);

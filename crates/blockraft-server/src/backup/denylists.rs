@@ -27,8 +27,8 @@ pub(super) fn check(lists: &BTreeMap<String, String>) -> Result<(), anyhow::Erro
     Ok(())
 }
 
-/// The lists are written into the catalog, because the node may have no local block store yet. The next change of a
-/// list deletes what remains of the backup's version.
+/// Replaces the restored catalog's denylists with `lists`. They are written into the catalog itself, because the node
+/// may have no local block store yet. The next change of a list deletes what remains of the backup's version.
 pub(super) fn replace(catalog: &mut RestoredCatalog, lists: &BTreeMap<String, String>) -> Result<(), anyhow::Error> {
     for (key, list) in lists {
         apply(catalog, [RequestCommand::RaiseVersion(ClusterVersion::NEWEST)])?;
@@ -65,5 +65,6 @@ fn apply(
     Ok(())
 }
 
-/// This many parts with the longest names fit into a batch.
+/// The maximum number of denylist parts written in one log entry. This many fit into a batch even with the longest
+/// names.
 const PARTS_PER_ENTRY: usize = 2_048;

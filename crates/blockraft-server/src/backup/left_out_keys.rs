@@ -14,7 +14,7 @@ pub async fn last_backup_lacks_keys(client: &Client) -> Result<bool, DagError> {
     Ok(client.reference(NAME, Consistency::Local).await?.is_some())
 }
 
-/// Makes the record describe `backup`. Writes nothing if it does already.
+/// Updates the cluster's record of left-out keys to match `backup`. Writes nothing if it already matches.
 pub(super) async fn record(client: &Client, backup: &BackupManifest) -> Result<(), DagError> {
     let expected = client.reference(NAME, Consistency::Linearizable).await?.map(|reference| reference.current.target);
     let target = target(backup.missing_keys.len()).map(|target| target.0);
@@ -28,7 +28,7 @@ pub(super) async fn record(client: &Client, backup: &BackupManifest) -> Result<(
     }
 }
 
-/// The record's value for this number of left-out keys.
+/// Encodes the number of left-out keys as the target of the reference that records it.
 pub(super) fn target(count: usize) -> Option<ReferenceTarget> {
     ReferenceTarget::of_record(&(count as u64)).ok().filter(|_| count > 0)
 }

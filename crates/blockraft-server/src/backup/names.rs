@@ -41,7 +41,7 @@ fn by_file_name(keys: &[SwarmKey]) -> BTreeMap<String, &SwarmKey> {
             continue;
         }
         let mut name = if key.name == SELF_KEY { format!("former-node-{}", key.holder) } else { key.name.clone() };
-        // Members may have had different keys with the same name.
+        // Add a numeric suffix if the name is taken: members may have had different keys with the same name.
         let stem = name.chars().take(STEM_LETTERS_MAX).collect::<String>();
         let mut number = 1_u32;
         while files.contains_key(&name) || (name != key.name && keys.iter().any(|other| other.name == name)) {
@@ -54,10 +54,11 @@ fn by_file_name(keys: &[SwarmKey]) -> BTreeMap<String, &SwarmKey> {
     files
 }
 
-/// Makes the new cluster's records supersede those that the old cluster published after `backup_time`.
+/// Raises the IPNS sequence numbers, so that the new cluster's records supersede those that the old cluster published
+/// after `backup_time`.
 ///
-/// A publisher that finds such a record would use a higher sequence number, but routers and caches may have records
-/// that it can't find.
+/// A publisher that finds such a record would use a higher sequence number anyway, but routers and caches may have
+/// records that it can't find.
 pub(super) fn raise_sequences(catalog: &mut Catalog<Arc<dyn Table>>, backup_time: u64) -> Result<(), anyhow::Error> {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let mut after = None;
@@ -84,8 +85,9 @@ pub(super) fn raise_sequences(catalog: &mut Catalog<Arc<dyn Table>>, backup_time
 /// The reference, the sequence offset and the other fields of `NameBinding` in `blockraft-swarm`.
 type NameBinding = (String, u64, (u32, u32, bool));
 
-/// Returns the binding with a raised sequence offset. A sequence number grows with the log, by less than one per
-/// microsecond, and `name publish` raises it to the time in microseconds.
+/// Returns the IPNS name binding with its sequence offset raised above any sequence number that the old cluster can
+/// have used between `then` and `now`. A sequence number grows with the log, by less than one per microsecond, and
+/// `name publish` raises it to the time in microseconds.
 fn raised(binding: &ReferenceTarget, then: Duration, now: Duration) -> Option<ReferenceTarget> {
     let (reference, offset, rest) = binding.record::<NameBinding>().ok()?;
     let micros = |time: Duration| u64::try_from(time.as_micros()).ok();
@@ -93,7 +95,8 @@ fn raised(binding: &ReferenceTarget, then: Duration, now: Duration) -> Option<Re
     ReferenceTarget::of_record(&(reference, offset, rest)).ok()
 }
 
-/// This many characters of four bytes each, plus a numeric suffix, still fit into a key name.
+/// The maximum number of characters kept from a key's name before a numeric suffix. Even at four bytes per character,
+/// the result fits into a key name.
 const STEM_LETTERS_MAX: usize = 14;
 
 const PAGE: usize = 100;

@@ -32,7 +32,7 @@ pub struct BucketTakeover {
     /// that prefix.
     pub folder: String,
     /// How long to wait for a response from the original cluster, in case it is still running; 45 seconds by default.
-    /// Its members check twice a minute.
+    /// Its members check the prefix for a takeover twice a minute.
     pub wait: Duration,
 }
 
@@ -58,14 +58,14 @@ impl BucketTakeover {
     }
 }
 
-/// An opened bucket.
+/// The opened bucket that the restored cluster will use.
 pub(super) struct RestoreTargetBucket {
     store: Arc<dyn ObjectStore>,
     address: Label,
 }
 
 impl RestoreTargetBucket {
-    /// Opens the store, and writes nothing.
+    /// Opens the bucket at `address` without writing to it.
     pub(super) async fn open(
         opener: &dyn BucketOpener,
         address: &str,
@@ -103,7 +103,8 @@ impl RestoreTargetBucket {
         Ok((missing, address))
     }
 
-    /// Takes over the checkpoint's prefix, and returns its address. Only blocks without a usable index are copied.
+    /// Takes over the checkpoint's bucket prefix, and returns its address. Only blocks that no usable pack index lists
+    /// are copied.
     pub(super) async fn take_over(
         &self,
         (takeover, cluster): (&BucketTakeover, ClusterId),
@@ -179,7 +180,8 @@ async fn pack_queue(
     packed
 }
 
-/// Queues the blocks that are in no inherited pack. After a takeover there are usually none, and no row is read.
+/// Queues for upload the blocks that aren't in any pack inherited from the original cluster. After a takeover there are
+/// usually none, and the scan of the catalog is skipped.
 async fn backfill(host: &dyn TieringHost, tier: &BucketTier) -> Result<(), anyhow::Error> {
     let rows = host.rows();
     if rows.tier()?.value.is_some_and(|tier| tier.packed.blocks == rows.state().blocks) {
@@ -206,9 +208,11 @@ async fn backfill(host: &dyn TieringHost, tier: &BucketTier) -> Result<(), anyho
     }
 }
 
-/// Moves the queued blocks into records of damaged packs that have no object, as if a running cluster had lost them.
+/// Moves the blocks that are still in the upload queue into packs that are marked as damaged and have no object in the
+/// bucket, as if a running cluster had lost them.
 ///
-/// In the queue, they would count as a backlog, and every checkpoint and restore point would search for them again.
+/// Left in the queue, these lost blocks would count as a backlog, and every checkpoint and restore point would search
+/// for them again.
 async fn record_as_damaged(host: &dyn TieringHost, tier: &BucketTier) -> Result<(), anyhow::Error> {
     let mut after = None;
     loop {
@@ -237,5 +241,6 @@ async fn record_as_damaged(host: &dyn TieringHost, tier: &BucketTier) -> Result<
     }
 }
 
-/// Up to this many lost blocks may stay queued. A leader asks its peers for all of them at once.
+/// The maximum number of lost blocks that may stay in the upload queue. A leader asks its peers for all of them at
+/// once.
 const QUEUED_LOSSES_MAX: u64 = 32;

@@ -10,8 +10,8 @@
 //!
 //! # Steps of a backup
 //!
-//! 1. The client writes a lock, and reads all pack indexes into a temporary file that is sorted by multihash. It rereads a
-//!    share of the packs, and drops damaged copies from their indexes.
+//! 1. The client writes a lock, and reads all pack indexes into a temporary file that is sorted by multihash. It
+//!    rereads a fraction of the packs, and drops damaged copies from their indexes.
 //! 2. A node gets a read index, suspends log compaction, and opens a fixed view of its catalog. The client copies this
 //!    *dump* to a temporary file.
 //! 3. The client fetches the missing blocks in log order, verifies their hashes, and uploads them as packs. The node

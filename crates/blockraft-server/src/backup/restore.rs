@@ -49,22 +49,25 @@ use crate::open_files::OpenFileLimits;
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct RestoreOptions {
-    /// Where clients and later members reach the node; 127.0.0.1:4001 by default. Port 0 stands for a free port.
+    /// The address at which clients and future members reach the node; 127.0.0.1:4001 by default. Port 0 stands for a
+    /// free port.
     pub address: Option<PeerAddress>,
-    /// Whether the tokens of the backup are valid again, including those that were removed since.
+    /// Whether to restore the backup's access tokens, including those that have been removed since the backup.
     pub with_tokens: bool,
-    /// Whether the node gets the backup's [peer and IPNS keys](BackupManifest::swarm_keys), including those that were removed
-    /// since. With a swarm, it then publishes the original cluster's names, so that cluster must be stopped.
+    /// Whether the node gets the backup's [peer and IPNS keys](BackupManifest::swarm_keys), including those that were
+    /// removed since. With its swarm enabled, the node then publishes the original cluster's IPNS names, so that
+    /// cluster must be stopped.
     pub with_keys: bool,
-    /// What to do about blocks without a good copy. The node lists such blocks as damaged.
+    /// What to do about blocks that have no intact copy in the backup. The restored node lists such blocks as damaged.
     pub on_missing: OnMissingBlocks,
-    /// The address of a bucket that the new cluster starts with. All blocks then go there, and none to the disk.
+    /// The address of a bucket to attach to the new cluster. All blocks are then restored to the bucket, and none to
+    /// the local disk.
     pub bucket: Option<String>,
-    /// Opens that bucket, as for [a server](crate::ServerBuilder::bucket_opener). By default, the keys come from
-    /// `bucket.env` in the new directory, or from the environment.
+    /// Opens the new cluster's bucket, as for [a server](crate::ServerBuilder::bucket_opener). By default, the
+    /// credentials come from `bucket.env` in the new directory, or from the environment.
     pub bucket_opener: Option<Arc<dyn BucketOpener>>,
-    /// Keeps the blocks in the checkpoint's prefix in that bucket, instead of copying them. The original cluster loses
-    /// the prefix.
+    /// If set, the new cluster takes over the bucket prefix of the restored checkpoint, instead of copying its blocks.
+    /// The original cluster loses the prefix.
     pub takeover: Option<BucketTakeover>,
     /// The texts of denylists that replace the backup's, by [key](crate::cluster_settings::is_denylist).
     pub denylists: BTreeMap<String, String>,
@@ -74,11 +77,11 @@ pub struct RestoreOptions {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct RestoreOutcome {
-    /// The blocks without a good copy.
+    /// The blocks that weren't restored, because the backup has no intact copy.
     pub lack: MissingBlocks,
     /// The address of the new cluster's prefix in its bucket.
     pub bucket_folder: Option<String>,
-    /// The address of the bucket prefix that the previous attempt has left behind. The new cluster doesn't use it.
+    /// The address of the bucket prefix that a previous restore attempt left behind. The new cluster doesn't use it.
     pub abandoned_prefix: Option<String>,
     /// Whether the cluster setting `pin_expiry_paused` is on. A restore sets it if any pin expires, because the backup
     /// lacks later renewals.
@@ -87,8 +90,8 @@ pub struct RestoreOutcome {
 
 /// Bootstraps a single-node cluster in `directory`, with new keys and the state of `backup`.
 ///
-/// The directory must hold no files of a node, or else an unfinished restore, whose blocks and packs are then kept.
-/// Other files, such as settings, stay. The call blocks its thread at times.
+/// The directory must not contain a node's files, except those of an unfinished restore, whose blocks and packs are
+/// then reused. Other files, such as settings, are kept. The call does some blocking I/O on its thread.
 ///
 /// # Errors
 /// The directory can't be used, or the backup can't be read. [`find_cause`](ServerError::find_cause) finds a
@@ -102,7 +105,7 @@ pub async fn restore(
     restore_through(repository, backup, directory, options, &|table| Arc::new(table)).await
 }
 
-/// Wraps the table of the new catalog, so that tests can count its work.
+/// Wraps the table of the new catalog, so that tests can count its operations.
 type WrapTable = dyn Fn(RocksTable) -> Arc<dyn Table> + Sync;
 
 pub(crate) async fn restore_through(
@@ -185,7 +188,7 @@ async fn write_blocks(
     path: &Path,
     on_missing: OnMissingBlocks,
 ) -> Result<MissingBlocks, anyhow::Error> {
-    // The node's own settings decide about the reserve of the disk.
+    // Reserve no free disk space during the restore. The node applies its own reserve setting once it runs.
     let segments = SegmentOptions { reserve_bytes: 0, ..SegmentOptions::default() };
     let blocks = SegmentStore::open_existing_bounded(path, segments, OpenFileLimits::claim().store());
     let blocks: Arc<dyn BlockStore> = Arc::new(blocks.context("opening the block store")?);
@@ -196,8 +199,8 @@ async fn write_blocks(
     Ok(missing)
 }
 
-/// Creates the node, or finds the node of an unfinished restore. Returns the lock of a directory without log and
-/// catalog.
+/// Creates the node's data directory, or reuses that of an unfinished restore and deletes its log and catalog. Returns
+/// the node's identity and the directory's lock.
 fn begin(directory: &Path, address: Option<PeerAddress>) -> Result<(NodeFile, File), anyhow::Error> {
     let dir = single_node_data_dir(directory);
     check_owner(directory)?;
@@ -233,7 +236,8 @@ fn mark(directory: &Path) -> Result<(), DataDirError> {
     let failed = |source| DataDirError::Io { attempt: "preparing", path: directory.to_owned(), source };
     if !is_present(&marker).map_err(failed)? {
         match make_new(directory) {
-            // A directory with other files isn't ours alone, so it keeps its permissions.
+            // Accept an existing directory that has only unrelated files. It is shared with them, so leave its
+            // permissions unchanged.
             Err(DataDirError::Exists { .. }) if is_directory(directory).map_err(failed)? => {
                 if let Some(path) = own_file(directory).map_err(failed)? {
                     return Err(DataDirError::Exists { path });
@@ -249,7 +253,7 @@ fn mark(directory: &Path) -> Result<(), DataDirError> {
     marked.map_err(failed)
 }
 
-/// An entry of `directory` with a name that a volume or a data directory uses.
+/// Finds an entry of `directory` whose name is one that a member's volume or data directory uses.
 fn own_file(directory: &Path) -> io::Result<Option<PathBuf>> {
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
@@ -310,7 +314,8 @@ fn require_tokens(catalog: &mut RestoredCatalog) -> Result<(), anyhow::Error> {
     add_reference(catalog, name, ReferenceTarget(cid_of(&())))
 }
 
-/// A cluster updates this record only after a backup's dump, so the dumped record describes the backup before.
+/// Updates the catalog's record of how many keys the last backup omitted. A cluster writes that record only after a
+/// backup's dump, so the restored value describes the previous backup.
 fn record_left_out_keys(catalog: &mut RestoredCatalog, backup: &BackupManifest) -> Result<(), anyhow::Error> {
     let name = Label::new(ReservedReferenceKind::BackupLacksKeys.prefix())?;
     let expected = catalog.reader().reference(&name)?.value.map(|reference| reference.target);
@@ -341,7 +346,8 @@ fn record_ancestor(catalog: &mut RestoredCatalog, backup: &BackupManifest) -> Re
     add_reference(catalog, name, ReferenceTarget::of_record(&backup.position)?)
 }
 
-/// Makes a log that is compacted up to `state`.
+/// Creates an empty Raft log that starts after the restored catalog's position, as if it had been compacted up to
+/// there.
 fn write_log(path: &Path, CatalogState { position, chain, .. }: CatalogState) -> Result<(), anyhow::Error> {
     RocksLog::format(path)?;
     let mut log = RocksLog::open(path)?;
@@ -363,7 +369,7 @@ fn rename(dir: &Path, from: &str, to: &str) -> Result<(), anyhow::Error> {
 
 const GROUP: GroupId = GroupId(0);
 
-/// The file names that a node uses on its volume, and those that mark a data directory or a backup target.
+/// The file names that a node uses on its volume, and those that identify a data directory or a backup repository.
 const OWN_NAMES: &[&str] = &[
     "node",
     "node.new",

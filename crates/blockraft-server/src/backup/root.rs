@@ -20,7 +20,8 @@ use thiserror::Error;
 
 use crate::backup::repository::{BackupError, BackupManifest, Repository};
 
-/// The restore of one root: [`plan`](Self::plan) finds the pins, and [`run`](Self::run) copies the blocks and pins them.
+/// Restores one DAG and its pins: [`plan`](Self::plan) finds the pins, and [`run`](Self::run) copies the blocks and
+/// pins them.
 ///
 /// It restores the pins of one owner, never changes an existing pin, and [publishes](Self::publishing) only on request.
 #[derive(Debug)]
@@ -28,30 +29,30 @@ pub struct RootRestore<'a> {
     repository: &'a Repository,
     root: Cid,
     pins: Vec<RestoredPin>,
-    /// The chosen owner, who also gets any added recursive pin.
+    /// The owner whose pins are restored. A recursive pin that the restore adds gets this owner too.
     owner: Option<Owner>,
     publishes: bool,
     was_pinned: bool,
     skipped: Vec<BackupError>,
 }
 
-/// A pin that a restore sets.
+/// A pin that a restore creates.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct RestoredPin {
     /// The root, in its original CID version.
     pub root: Cid,
-    /// Extent, name and metadata.
+    /// The pin's extent (direct or recursive), name and metadata.
     pub options: PinOptions,
-    /// The owner.
+    /// The pin's owner, if it has one.
     pub owner: Option<Owner>,
     /// The expiry in milliseconds since 1970.
     pub expires: Option<u64>,
     /// Whether the expiry was dropped because it has passed.
     pub has_expired: bool,
-    /// Whether the run has renamed the pin from `public/…` to `hidden/…`.
+    /// Whether the restore has renamed the pin from `public/…` to `hidden/…`.
     pub is_hidden: bool,
-    /// The expiry in the backup.
+    /// The pin's expiry time as recorded in the backup, even if it has passed.
     saved_expiry: Option<u64>,
 }
 
@@ -71,10 +72,11 @@ pub enum RootRestoreError {
     /// The cluster didn't accept all blocks.
     #[error("storing the DAG")]
     Import(#[from] ImportError),
-    /// The cluster didn't open an import or set a pin.
+    /// The cluster failed to open an import, or to set a pin.
     #[error("pinning the DAG")]
     Pin(#[from] DagError),
-    /// The cluster refused pins with an owner or an expiry; this is the first. All other pins were set.
+    /// The cluster refused at least one pin that has an owner or an expiry; the fields describe the first. All other
+    /// pins were set.
     #[error("a plain pin keeps the blocks, since the pin {} was refused", .0.as_ref().map_or("with an expiry".to_owned(), |owner| format!("of {owner}")))]
     Refused(Option<Owner>, #[source] Box<DagError>),
     /// No owner was chosen, and the backups have pins of these owners. `None` stands for pins without an owner.
@@ -86,8 +88,8 @@ pub enum RootRestoreError {
 }
 
 impl<'a> RootRestore<'a> {
-    /// Takes the pins of `root` from the backup `id`, or from the last backup that has any. A root without pins gets a
-    /// recursive one, and so does a version of a reference.
+    /// Plans a restore with the pins of `root` from the backup `id`, or else from the newest backup that has any. A
+    /// root without pins gets a recursive pin, and so does a root that was pinned as a version of a reference.
     ///
     /// # Errors
     /// See [`RootRestoreError`]. If the backups have pins of several owners, use [`plan_for`](Self::plan_for).
@@ -124,8 +126,8 @@ impl<'a> RootRestore<'a> {
             return Err(BackupError::Empty.into());
         }
         let found = newest_pins(repository, &backups, (&root, &owner_filter), &mut skipped).await?;
-        // A version pin is created only when its reference moves, and a failed move would remove a pin with such a
-        // name. So versions are restored as a plain recursive pin.
+        // Restore a pin that keeps a version of a reference as a plain recursive pin. Such a pin is created only when
+        // its reference changes, and a failed change would remove a pin of that name.
         let (versions, pins): (Vec<_>, Vec<_>) = found.iter().partition(|pin| pin.name.kept_reference().is_some());
         let pins = pins.into_iter().map(|pin| request_of(pin, &root)).collect();
         let owner = if let OwnerFilter::Chosen(owner) = owner_filter { owner } else { None };
@@ -133,7 +135,7 @@ impl<'a> RootRestore<'a> {
         Ok(if plan.pins.is_empty() || !versions.is_empty() { plan.recursive() } else { plan })
     }
 
-    /// Adds a recursive pin, unless the root had one.
+    /// Adds a recursive pin to the plan, unless it already has one.
     #[must_use]
     pub fn recursive(mut self) -> Self {
         if self.is_direct() {
@@ -160,7 +162,7 @@ impl<'a> RootRestore<'a> {
         self.was_pinned
     }
 
-    /// The pins to set unless they exist, with their names in the backup.
+    /// The pins that the restore creates unless they already exist, under the names that they have in the backup.
     #[must_use]
     pub fn pins(&self) -> &[RestoredPin] {
         &self.pins
@@ -172,7 +174,8 @@ impl<'a> RootRestore<'a> {
         &self.skipped
     }
 
-    /// Copies the blocks and sets the pins, within one import. Without a `record`, the limits of [`export()`] apply.
+    /// Copies the blocks and sets the pins, within one import. Without a `record` to track the exported CIDs, the
+    /// limits of [`export()`] apply.
     ///
     /// # Errors
     /// See [`RootRestoreError`].
@@ -211,7 +214,8 @@ impl<'a> RootRestore<'a> {
         let keeping = PinningImport::begin(client.pin_set()).await?;
         let restoring = async {
             let written = match tokio::join!(exporting, import(client, reader, options, watch)) {
-                // A failed import closes the pipe.
+                // A failed import closes the pipe, so for a write error of the export, report the import's result
+                // instead.
                 (Ok(_) | Err(ExportError::Write(_)), imported) => imported?.written,
                 (Err(error), _) => return Err(error.into()),
             };
@@ -245,7 +249,8 @@ impl<'a> RootRestore<'a> {
             if pin.owner.is_none() && pin.expires.is_none() {
                 first.get_or_insert(RootRestoreError::Pin(error));
             } else {
-                // Pin the root without its name, because the name might make the content public.
+                // Protect the blocks with a plain pin instead. Leave out the name, because it might make the content
+                // public.
                 let mut plain = RestoredPin::nameless(pin.root, pin.options.extent, None);
                 let outcome = plain.set(client).await?;
                 report(&plain, outcome);
@@ -315,13 +320,13 @@ impl RestoredPin {
     }
 }
 
-/// Whose pins to restore. The pins without an owner count as those of one more owner.
+/// Selects whose pins to restore. Pins without an owner are treated as belonging to one more owner.
 enum OwnerFilter {
     TheOnly,
     Chosen(Option<Owner>),
 }
 
-/// One owner's pins of `root`, from the last backup that has any of them.
+/// Finds one owner's pins of `root`, in the newest backup that has any.
 async fn newest_pins(
     repository: &Repository,
     backups: &[BackupManifest],
@@ -332,7 +337,8 @@ async fn newest_pins(
     let mut owners = BTreeSet::new();
     for backup in backups.iter().rev() {
         let mut pins = match pins_in(repository, backup, root).await {
-            // Older backups are read only to find further owners.
+            // Skip this unreadable backup: the pins are already found, and older backups are read only to detect other
+            // owners.
             Err(RootRestoreError::Backup(error)) if !newest.is_empty() => {
                 skipped.push(error);
                 continue;
@@ -384,11 +390,12 @@ fn request_of(pin: &DumpedPin, asked: &Cid) -> RestoredPin {
     let options = meta.fold(options, |options, (key, value)| options.with_meta(key.as_str(), value.as_str()));
     let restored =
         RestoredPin { options, saved_expiry: pin.expires, ..RestoredPin::nameless(root, extent, pin.owner.clone()) };
-    // Planning has no client, so it uses the local clock. The run checks the expiry again, with the cluster's time.
+    // Planning has no client, so it uses the local clock. `run` checks the expiry again, with the cluster's time.
     restored.evaluated_at(ClusterTime::of_clock(UNIX_EPOCH.elapsed().unwrap_or_default()))
 }
 
-/// Has the same length as `public/`, so that every renamed pin name still fits.
+/// Replaces `public/` in the names of restored pins. It has the same length, so that a renamed pin never exceeds the
+/// name length limit.
 const HIDDEN_PREFIX: &str = "hidden/";
 
 const OWNERS_SHOWN: usize = 20;

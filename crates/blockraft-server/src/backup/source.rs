@@ -22,23 +22,25 @@ pub struct ClusterBackupSource {
     client: Client,
     cluster: ClusterId,
     dump: u64,
-    /// The node that sent the first page. A repeated request may have opened the dump on other nodes too.
+    /// The node that sent the dump's first page. A retried request may have opened the dump on other nodes too.
     node: Option<NodeId>,
 }
 
 impl ClusterBackupSource {
-    /// Reads `cluster` through its client `admin`.
+    /// Creates a source that reads `cluster` through `client`, which must have the `admin` credentials.
     #[must_use]
     pub fn new(client: Client, cluster: ClusterId) -> Self {
         Self { client, cluster, dump: rand::random(), node: None }
     }
 
-    /// Lets the node reclaim the blocks that were deleted during the backup, and records the time of the backup for the
-    /// cluster's metrics, unless blocks were lost. Without the call, the node waits five minutes. Also records whether
-    /// the backup has left keys out.
+    /// Closes the catalog dump, so that the node can reclaim the blocks that were deleted during the backup. Without
+    /// this call, the node waits five minutes.
+    ///
+    /// Also records whether the backup omitted keys and, unless blocks were lost, the backup's time for the cluster's
+    /// metrics.
     ///
     /// # Errors
-    /// The time may not be recorded. The backup is complete all the same.
+    /// The time may not have been recorded. The backup is complete all the same.
     pub async fn finish(self, backup: &BackupManifest) -> Result<(), DagError> {
         self.client.dump(&DumpOperation::Close { dump: self.dump }).await?;
         left_out_keys::record(&self.client, backup).await?;
@@ -145,7 +147,8 @@ impl BackupSource for ClusterBackupSource {
         if blocks.iter().all(Option::is_some) || self.ask_each_member(&wanted, &mut blocks).await? {
             return Ok(blocks);
         }
-        // An ordinary read repairs a bad copy, tries other nodes, or confirms that the block was deleted.
+        // Fall back to an ordinary read of the remaining blocks, which repairs a bad copy, tries other nodes, or
+        // confirms that the block was deleted.
         let (names, gaps): (Vec<Multihash>, Vec<_>) =
             names.into_iter().zip(&mut blocks).filter(|(_, block)| block.is_none()).unzip();
         let read = self.client.get_many(&names, Consistency::Confirmed).await;

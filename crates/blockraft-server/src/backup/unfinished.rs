@@ -1,8 +1,8 @@
 //! Tracks the bucket prefix that a restore fills, across its attempts.
 //!
-//! One file names the prefix, and another lists the packs that were read back. A marker object in the prefix shows that
-//! no attempt has finished. It is needed because the local directory may be a copy, whose original has completed the
-//! restore and now runs on the prefix. No attempt removes a prefix.
+//! One local file stores the prefix's address, and another lists the packs that were uploaded and verified. A marker
+//! object in the prefix shows that no attempt has finished. It is needed because the local directory may be a copy,
+//! whose original has completed the restore and now runs on the prefix. No attempt removes a prefix.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -20,10 +20,10 @@ use serde::{Deserialize, Serialize};
 use crate::durable_file;
 
 pub(super) struct UnfinishedRestore {
-    /// The id of the bucket attachment.
+    /// The random id of the new cluster's attachment to the bucket. It is the last part of the prefix's name.
     pub(super) id: u64,
     pub(super) prefix: BucketPrefix,
-    /// The keys of the packs that earlier attempts have read back.
+    /// The keys of the packs that earlier attempts have uploaded and verified.
     pub(super) packs: BTreeSet<String>,
     name: String,
     journal: PathBuf,
@@ -49,7 +49,7 @@ impl UnfinishedRestore {
             let name = BucketPrefix::name(cluster, id);
             let prefix = BucketPrefix::new(Arc::clone(store), name.clone(), None);
             if address_of(&name) == last && prefix.read(FLAG, 0..1).await?.is_some() {
-                // If a line of the journal is lost, its pack is only uploaded again.
+                // Ignore read errors: a pack that is missing from the journal is simply uploaded again.
                 let lines = fs::read(&journal).unwrap_or_default();
                 let packs = String::from_utf8_lossy(&lines).lines().map(str::to_owned).collect();
                 return Ok(Self { id, prefix, packs, name, journal });
@@ -63,7 +63,7 @@ impl UnfinishedRestore {
         Ok(Self { id, prefix, packs: BTreeSet::new(), name, journal })
     }
 
-    /// Opens the journal, which has one line with the key of each pack that was read back.
+    /// Opens the journal for appending. It has one line with the key of each pack that was uploaded and verified.
     pub(super) fn journal(&self) -> Result<File, anyhow::Error> {
         let opened = File::options().create(true).append(true).open(&self.journal);
         opened.with_context(|| format!("opening {}", self.journal.display()))
@@ -86,7 +86,7 @@ pub(super) fn last_prefix(dir: &Path) -> Result<Option<String>, anyhow::Error> {
     }
 }
 
-/// Removes both files.
+/// Removes the local files that track an unfinished restore: the prefix's address and the pack journal.
 pub(super) fn forget(dir: &Path) -> io::Result<()> {
     [JOURNAL, NOTE].iter().try_for_each(|name| durable_file::remove(&dir.join(name)))
 }

@@ -1,7 +1,7 @@
 //! Admits a member that is waiting on an empty volume to its cluster.
 //!
-//! The former holder of the address is removed first. That member can't vote any more, so its removal never weakens
-//! the cluster, and the newcomer can later finish the change alone.
+//! Any member that previously had the newcomer's address is removed first. That member can't vote any more, so its
+//! removal never weakens the cluster, and the newcomer can later finish the change alone.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::bootstrap::inquiry::{BootstrapInquiryResponse, RunningMember, ask};
 
-/// A member after [`admit`].
+/// The member that [`admit`] has added to the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct AdmittedMember {
@@ -24,7 +24,7 @@ pub struct AdmittedMember {
     pub node: NodeId,
     /// The members that this call removed, because they had the same address.
     pub replaced: BTreeSet<NodeId>,
-    /// Whether the member votes. Otherwise the member is still catching up, and becomes a voter by itself.
+    /// Whether the member is already a voter. If not, it is still catching up, and is promoted automatically.
     pub is_voter: bool,
     /// A warning for each IPNS key that couldn't be copied to the member.
     pub key_warnings: Vec<String>,
@@ -40,7 +40,7 @@ pub enum AdmitMemberError {
     /// The node at the address has a data directory, but isn't a member.
     #[error("the node at this address is not a member, and its volume isn't empty")]
     NotEmpty,
-    /// The member doesn't wait at the address that its list gives for its name.
+    /// The new member doesn't respond at the address that its own member list gives for its name.
     #[error(
         "the new member's name resolves to {0}, but the member doesn't respond there: check its name and its member list, or try again if the member was restarting"
     )]
@@ -48,13 +48,13 @@ pub enum AdmitMemberError {
     /// The cluster can't be reached.
     #[error("connecting to the cluster")]
     Connect(#[from] ConnectError),
-    /// The request for a change failed.
+    /// The membership change request failed.
     #[error("changing the members")]
     Change(#[from] ChangeMembersError),
-    /// The leader refused a change.
+    /// The leader refused a membership change.
     #[error("the leader refused: {0}")]
     Refused(MembershipChangeRefusal),
-    /// The change wasn't committed in time.
+    /// The membership change wasn't committed in time.
     #[error("the change wasn't committed in time; a majority of the voters must be running")]
     TimedOut,
 }
@@ -85,8 +85,8 @@ pub async fn admit(config: &ClientConfig, address: &PeerAddress) -> Result<Admit
     admitted
 }
 
-/// Makes the membership change that the newest configuration requires, repeatedly, until the member is a voter.
-/// `address` is given only for an empty member.
+/// Repeatedly reads the newest configuration and requests the next membership change, until the new member is a voter.
+/// `address` is given only if the member's volume is still empty.
 async fn change_members(
     client: &Client,
     config: &ClientConfig,
@@ -110,7 +110,8 @@ async fn change_members(
             let address = address.as_ref().ok_or(AdmitMemberError::NotEmpty)?;
             let remove: BTreeSet<NodeId> = running.at(address).map(|member| member.node).collect();
             if !remove.is_empty() {
-                // The former holder's volume may have been mounted again meanwhile.
+                // Check again before removing the old member: its volume may have been remounted at this address
+                // meanwhile.
                 check_holder(config, address, incarnation).await?;
             }
             replaced.extend(&remove);
@@ -121,7 +122,7 @@ async fn change_members(
                 false => MembershipChange::Reconfigure { promote: BTreeSet::new(), remove },
             };
             match client.change_members(change).await? {
-                // Another member took the id.
+                // Another member took the proposed node id. Retry with the next one.
                 ChangeMembersOutcome::Refused {
                     refusal: MembershipChangeRefusal::IdUsed { .. } | MembershipChangeRefusal::OtherIncarnation { .. },
                 } => {}
@@ -138,7 +139,8 @@ async fn change_members(
         .ok_or(AdmitMemberError::TimedOut)
 }
 
-/// Checks that the volume with `incarnation` responds at `address`, so that no former holder of the address runs there.
+/// Checks that the member responding at `address` has `incarnation`, which proves that the member it replaces isn't
+/// running there.
 async fn check_holder(config: &ClientConfig, address: &str, incarnation: Incarnation) -> Result<(), AdmitMemberError> {
     let elsewhere = || AdmitMemberError::NotAtItsAddress(address.to_owned());
     match ask(&address.parse().map_err(|_| elsewhere())?, &config.credentials, config.cluster).await {
@@ -150,7 +152,8 @@ async fn check_holder(config: &ClientConfig, address: &str, incarnation: Incarna
 
 /// The newest committed configuration that a member reports.
 ///
-/// The configuration may be outdated. The leader then refuses its next id, unless that id is still free.
+/// The configuration may be outdated. That is safe: the leader refuses to add a member under the reported `next_id`
+/// unless that id is still free.
 async fn newest(client: &Client, config: &ClientConfig) -> Option<RunningMember> {
     let members = client.members();
     let responses =

@@ -1,4 +1,4 @@
-//! Decides an empty member's next step from the responses of the other members, without I/O.
+//! Decides the next bootstrap step of a member with an empty volume, from the other members' responses. Does no I/O.
 
 use std::collections::BTreeMap;
 
@@ -11,21 +11,22 @@ use crate::bootstrap::inquiry::{BootstrapInquiryResponse, RunningMember};
 use crate::bootstrap::plan::ClusterPlan;
 use crate::data_dir::{FORMAT, MemberEntry, NodeFile};
 
-/// The responses of the other members in one round, by name, or the reason for a missing response.
+/// The result of asking every other member for its state once: by member name, the response or the reason why there is
+/// none.
 pub(crate) type InquiryRound = BTreeMap<String, Result<BootstrapInquiryResponse, String>>;
 
-/// The next step of an empty member.
+/// The next step of a member with an empty volume.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum BootstrapStep {
-    /// Format the data directory.
+    /// Format the data directory with this identity and these member addresses.
     Format(NodeFile, MemberAddresses),
-    /// The cluster exists without this volume. Wait for an operator.
+    /// The cluster already exists, and this volume isn't a member. Wait for an operator to admit it.
     AwaitAdmission(RunningMember),
-    /// Ask again. The text names the members that delay the bootstrap, if any.
+    /// Ask the other members again. The text says which of them delay the bootstrap, if any.
     AwaitMembers(String),
 }
 
-/// The state of an empty member.
+/// The bootstrap state machine of a member with an empty volume.
 #[derive(Debug)]
 pub(crate) struct BootstrapDecider<'a> {
     plan: &'a ClusterPlan,
@@ -70,7 +71,8 @@ impl<'a> BootstrapDecider<'a> {
         }
     }
 
-    /// The identity that the first configuration, or a committed one, has for this volume.
+    /// Returns the step that formats the data directory, if the cluster's first configuration or a committed one
+    /// includes this volume's incarnation.
     pub(crate) fn identity_in(&self, running: &RunningMember) -> Option<BootstrapStep> {
         let initial_member =
             running.genesis.iter().find(|member| member.incarnation == self.incarnation).map(|member| member.node);

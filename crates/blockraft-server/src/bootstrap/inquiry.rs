@@ -20,7 +20,7 @@ use crate::address_file::{self, MemberAddresses};
 use crate::bootstrap::volume::MemberVolume;
 use crate::data_dir::{DataDir, MemberEntry, hex};
 
-/// A member's response.
+/// A member's response to a bootstrap inquiry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum BootstrapInquiryResponse {
@@ -34,14 +34,14 @@ pub(crate) struct UninitializedMember {
     pub(crate) name: String,
     #[serde(with = "hex")]
     pub(crate) incarnation: Incarnation,
-    /// The addresses in the member's plan, by name.
+    /// The member list that this member was started with: addresses by member name.
     pub(crate) listed: BTreeMap<String, String>,
     /// Why the member must not take part in a bootstrap, if there is a reason.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) veto: Option<String>,
 }
 
-/// A member with a data directory, and its configuration in force.
+/// A member that has a data directory, and its current Raft configuration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RunningMember {
     #[serde(with = "hex")]
@@ -52,7 +52,8 @@ pub(crate) struct RunningMember {
     pub(crate) next_id: NodeId,
     pub(crate) genesis: Vec<MemberEntry>,
     pub(crate) members: Vec<KnownMember>,
-    /// The addresses in the member's plan, by name. Empty without a plan.
+    /// The member list that this member was started with: addresses by member name. Empty if it was started without
+    /// one.
     #[serde(default)]
     pub(crate) listed: BTreeMap<String, String>,
 }
@@ -63,7 +64,7 @@ pub(crate) struct KnownMember {
     pub(crate) node: NodeId,
     #[serde(with = "hex")]
     pub(crate) incarnation: Incarnation,
-    /// Whether the member votes, with no change of voters in progress.
+    /// Whether the member is a voter and the configuration isn't joint.
     pub(crate) is_voter: bool,
     pub(crate) address: Option<String>,
 }
@@ -99,13 +100,13 @@ impl BootstrapInquiryResponse {
     }
 }
 
-/// Asks the member at `address`.
+/// Asks the member at `address` for its identity and state.
 pub(crate) async fn ask(
     address: &PeerAddress,
     credentials: &Credentials,
     cluster: ClusterId,
 ) -> Result<BootstrapInquiryResponse, anyhow::Error> {
-    // Connecting has its own timeouts, which allow for a slow lookup and for several addresses.
+    // Apply no timeout here: connecting has its own, which allow for a slow DNS lookup and for several addresses.
     let connection = ClientConnection::connect(address, credentials, cluster).await.map_err(|error| match error {
         ConnectError::Handshake { .. } => {
             anyhow!(error).context("the handshake failed; compare the members' secrets and clocks")
@@ -120,7 +121,8 @@ pub(crate) async fn ask(
         .with_context(|| format!("the response from {address} is unreadable: is it a blockraft node?"))
 }
 
-/// Returns a handler that responds for a running node, if the head of a request is the inquiry.
+/// Returns a handler that responds to bootstrap inquiries for a running node. It takes a request's head, and returns
+/// `None` for other requests.
 ///
 /// The handler runs in the loop that accepts all native requests, so it reads no file.
 pub(crate) fn responder(
@@ -158,7 +160,7 @@ pub(crate) fn responder(
     }
 }
 
-/// The head of the inquiry request.
+/// The request head that identifies a bootstrap inquiry.
 pub(crate) const INQUIRY_HEAD: &[u8] = b"blockraft inquiry 1";
 
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);

@@ -1,6 +1,7 @@
-//! Replicates the members' names, so that a member is named even if it is down and no running member lists it.
+//! Stores the members' names in the catalog, so that a member's name is known even if it is down and in no running
+//! member's list.
 //!
-//! The reference `blockraft/member/ID` has the name as its record.
+//! Each name is the record of the reference `blockraft/member/ID`.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -19,19 +20,21 @@ use tracing::debug;
 use crate::bootstrap::names::MemberNames;
 use crate::own_references::{self, ReferenceListing};
 
-/// The names in the catalog of any one member. Needs no quorum, and is empty if no member responds quickly.
+/// Reads the member names from the catalog of any one member. Needs no quorum. The result is empty if no member
+/// responds quickly.
 pub async fn recorded_names(client: &Client) -> NodeNames {
     let read = own_references::list_through(client, PREFIX, blockraft_client::Consistency::Local);
     let listing = timeout(READ_TIMEOUT, Box::pin(read)).await.ok().and_then(Result::ok);
     decode(&listing.unwrap_or_default())
 }
 
-/// Records the names in this member's list, and keeps `shown` up to date, until the node stops.
+/// Stores the names from this member's member list in the catalog, and publishes all known names to `shown`, until the
+/// node stops.
 pub(crate) async fn keep(node: Node, data_dir: PathBuf, shown: watch::Sender<BTreeMap<NodeId, String>>) {
     let mut listed = MemberNames::default();
     let mut listed_for = None;
     loop {
-        // Read the membership each time, because a replacement gives a name a new id.
+        // Read the membership each time, because a replaced member keeps its name but gets a new node id.
         let membership = node.memberships().borrow().membership.clone();
         if listed_for.as_ref() != Some(&membership) {
             let data_dir = data_dir.clone();
@@ -45,7 +48,7 @@ pub(crate) async fn keep(node: Node, data_dir: PathBuf, shown: watch::Sender<BTr
             let mut names = listed.clone();
             names.complete(&decode(&listing), |id| membership.incarnation(id).is_some());
             shown.send_replace(names.unique().iter().map(|(id, name)| (id, name.to_owned())).collect());
-            // A write waits for a quorum, and must not keep the names from being shown.
+            // Limit the write's time: it waits for a quorum, and must not block updates of `shown`.
             if let Ok(Err(error)) = timeout(WRITE_TIMEOUT, record(&node, &membership, &listed, &listing)).await {
                 debug!(%error, "member_names_not_recorded");
             }
@@ -53,7 +56,7 @@ pub(crate) async fn keep(node: Node, data_dir: PathBuf, shown: watch::Sender<BTr
         let mut memberships = node.memberships();
         let changed = memberships.wait_for(|now| now.membership != membership);
         if let Ok(false) = timeout(INTERVAL, async { changed.await.is_ok() }).await {
-            // The node is stopping.
+            // The membership channel is closed because the node is stopping. Sleep to avoid a busy loop.
             sleep(INTERVAL).await;
         }
     }
@@ -68,13 +71,13 @@ async fn record(
     listing: &ReferenceListing,
 ) -> Result<(), anyhow::Error> {
     let own = node.status().node();
-    // A new member first replays the configurations from before its admission.
+    // Write nothing without a leader, or while a new member still replays the configurations from before its admission.
     if node.current_leader().is_none() || membership.incarnation(own).is_none() {
         return Ok(());
     }
     for (id, name) in listed.unique().iter() {
         let key = id.to_string();
-        // A name that is too long for a record is known only from the lists.
+        // Skip a name that is too long for a record. It is then known only from the member lists.
         if let Ok(target) = ReferenceTarget::of_record(&name)
             && (id == own || !listing.contains_key(&key))
         {
@@ -84,7 +87,7 @@ async fn record(
     own_references::delete_those_of_removed(node, PREFIX, listing).await
 }
 
-/// Skips records that commands would read as an id, or that could disturb a terminal.
+/// Decodes the member names. Skips names that commands would parse as a node id, or that contain control characters.
 fn decode(listing: &ReferenceListing) -> NodeNames {
     let is_name = |name: &String| !name.is_empty() && name.parse::<u64>().is_err() && !name.contains(char::is_control);
     let named = |(id, target): (&String, &ReferenceTarget)| {

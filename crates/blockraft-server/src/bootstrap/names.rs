@@ -1,8 +1,8 @@
-//! The names of members that start with a secret.
+//! Maps member names to node ids, in a cluster that was bootstrapped from a shared secret.
 //!
-//! A member's list gives each name an address, and its configuration gives that address an id. So a name follows
-//! replacements, and one member knows the names of all members. Replicated records name the members that the lists
-//! miss.
+//! Each member is started with a member list, which maps names to addresses, and the Raft configuration maps those
+//! addresses to node ids. So a name passes on to a replacement member, and any one member knows all names. Records in
+//! the catalog supply the names that the lists lack.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -18,7 +18,8 @@ use crate::bootstrap::inquiry::{BootstrapInquiryResponse, ask};
 use crate::bootstrap::volume::MemberVolume;
 use crate::data_dir::NodeFile;
 
-/// The names in the members' lists, in lower case. If the lists differ, one name can match several members.
+/// Maps each name from the member lists, in lower case, to node ids and addresses. If the members' lists differ, one
+/// name can match several members.
 #[derive(Clone, Debug, Default)]
 pub struct MemberNames(BTreeMap<String, MemberNameMatches>);
 
@@ -29,7 +30,8 @@ struct MemberNameMatches {
 }
 
 impl MemberNames {
-    /// Asks the members of `config`. Those that don't respond, or have no list, add nothing.
+    /// Collects the names by asking each member in `config` for its member list. Members that don't respond, or have no
+    /// list, are skipped.
     pub async fn ask(config: &ClientConfig) -> Self {
         let asking = config.members.iter().map(|member| ask(&member.address, &config.credentials, config.cluster));
         let responses = join_all(asking).await;
@@ -38,14 +40,16 @@ impl MemberNames {
         let Some(newest) = running().max_by_key(|running| running.index) else { return names };
         for running in running() {
             let mut addresses = running.addresses();
-            // A member that lags still knows the id from before a replacement.
+            // Drop node ids that aren't in the newest configuration: a lagging member may still report the id of a
+            // replaced one.
             addresses.retain(|node, _| newest.members.iter().any(|member| member.node == *node));
             names.add(&running.listed, &addresses);
         }
         names
     }
 
-    /// Reads the names on the volume around a data directory whose configuration is `membership`.
+    /// Reads the member list from the volume that contains `data_dir`, and matches its names to the node ids in
+    /// `membership`.
     ///
     /// # Errors
     /// A file can't be read.
@@ -57,7 +61,7 @@ impl MemberNames {
     }
 
     fn add(&mut self, listed: &BTreeMap<String, String>, addresses: &MemberAddresses) {
-        // Commands read a number as an id, which may be that of another member.
+        // Skip numeric names: commands parse a number as a node id, which may belong to another member.
         for (name, address) in listed.iter().filter(|(name, _)| name.parse::<u64>().is_err()) {
             let holders = addresses.iter().filter(|(_, held)| held.as_str().eq_ignore_ascii_case(address));
             let meanings = self.0.entry(name.clone()).or_default();
@@ -66,7 +70,8 @@ impl MemberNames {
         }
     }
 
-    /// Adds the `recorded` names of the members that no list names. The lists are newer, so their names keep their meaning.
+    /// Adds the names `recorded` in the catalog for members that are in no member list. The lists are more recent, so a
+    /// listed name is never reassigned.
     pub fn complete(&mut self, recorded: &NodeNames, is_member: impl Fn(NodeId) -> bool) {
         let is_listed = |(node, name)| self.members().any(|listed| listed.0 == name || listed.1 == node);
         let missing: Vec<_> = recorded.iter().filter(|it| is_member(it.0) && !is_listed(*it)).collect();
@@ -75,7 +80,7 @@ impl MemberNames {
         }
     }
 
-    /// The members whose name matches no other member.
+    /// Returns the name of each member whose name is unambiguous.
     #[must_use]
     pub fn unique(&self) -> NodeNames {
         self.members().filter_map(|(_, node)| Some((node, self.of(node)?.to_owned()))).collect()
@@ -92,7 +97,7 @@ impl MemberNames {
         self.0.iter().find(|(_, meanings)| meanings.nodes.iter().eq([&node])).map(|(name, _)| name.as_str())
     }
 
-    /// The addresses that are listed under `name`, with or without a member there.
+    /// The addresses that the member lists give for `name`, whether or not a current member has them.
     #[must_use]
     pub fn addresses(&self, name: &str) -> Vec<PeerAddress> {
         let listed = self.0.get(name).into_iter().flat_map(|meanings| &meanings.addresses);

@@ -1,4 +1,5 @@
-//! What a member knows before its first start: its name, the members' addresses and the secret.
+//! The cluster plan: a member's own name, all members' addresses and the cluster secret, which it is given before its
+//! first start.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -14,7 +15,7 @@ use crate::bootstrap::secret::ClusterSecret;
 pub struct ClusterPlan {
     pub(crate) name: String,
     pub(crate) address: PeerAddress,
-    /// A new cluster numbers its members in the order of their names.
+    /// All members' addresses by name. A new cluster assigns node ids in the sort order of the names.
     pub(crate) members: BTreeMap<String, PeerAddress>,
     pub(crate) secret: ClusterSecret,
     pub(crate) host_state: Option<PathBuf>,
@@ -24,16 +25,16 @@ pub struct ClusterPlan {
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum ClusterPlanError {
-    /// An entry has no valid address.
+    /// An entry of the member list has no valid address.
     #[error("invalid member {0:?}")]
     Address(String, #[source] AddressError),
-    /// Other machines can't reach the address of an entry.
+    /// An entry of the member list has an address that other machines can't reach.
     #[error("other members can't reach the member {0:?}: name its own address and port")]
     NotDialable(String),
-    /// An entry has no name.
+    /// An entry of the member list has no name, and none can be derived from its address.
     #[error("the member {0:?} needs a name: write NAME=HOST:PORT")]
     Unnamed(String),
-    /// Two entries have this name or address.
+    /// Two entries of the member list have this name or address.
     #[error("{0} is listed twice: write NAME=HOST:PORT, with another name and address for each member")]
     Repeated(String),
     /// The member's own name is not listed.
@@ -42,16 +43,16 @@ pub enum ClusterPlanError {
     NotListed {
         /// The member's name.
         name: String,
-        /// The listed names.
+        /// The names in the member list.
         listed: Vec<String>,
     },
 }
 
 impl ClusterPlan {
-    /// The plan of the member `name`.
+    /// Parses a member list into the cluster plan for the member `name`.
     ///
     /// `members` lists `NAME=HOST:PORT` for each member, in any order, separated by commas or white space. Without
-    /// `NAME=`, a member is named like its host up to the first dot. The case of letters doesn't matter.
+    /// `NAME=`, a member's name is its host name up to the first dot. The case of letters doesn't matter.
     ///
     /// # Errors
     /// See [`ClusterPlanError`].

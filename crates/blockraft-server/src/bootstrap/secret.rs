@@ -25,7 +25,7 @@ pub struct ClusterSecret {
     pub(crate) authority: Arc<Authority>,
 }
 
-/// Why a secret can't be made or read.
+/// Why a cluster secret can't be generated or read.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum SecretError {
@@ -33,7 +33,7 @@ pub enum SecretError {
     #[error("reading {}", path.display())]
     #[non_exhaustive]
     Io {
-        /// The file.
+        /// The path of the secret's file.
         path: PathBuf,
         /// The file system error.
         source: io::Error,
@@ -44,7 +44,7 @@ pub enum SecretError {
     /// A newer release made the secret.
     #[error("the secret was created by a newer release: use that release")]
     Newer,
-    /// No key could be made.
+    /// The CA key or certificate couldn't be generated.
     #[error("can't create the certificate authority")]
     Issue(#[from] IssueCertificateError),
     /// The secret's text was given instead of a path.
@@ -71,7 +71,7 @@ impl ClusterSecret {
         Ok(Self { cluster, authority: Arc::new(Authority::generate(cluster)?) })
     }
 
-    /// The secret of an existing cluster.
+    /// Builds the secret of an existing cluster from its CA directory.
     #[must_use]
     pub fn of(dir: CaDirectory) -> Self {
         Self { cluster: dir.bootstrap_record.cluster, authority: Arc::new(dir.into_authority()) }
@@ -108,7 +108,7 @@ impl ClusterSecret {
         FIRST_LINE.to_owned() + &toml::to_string(&file).expect("a number and strings always serialize to TOML")
     }
 
-    /// New credentials of the client that may change members.
+    /// Issues new credentials for the `admin` client, which may change the membership.
     pub(crate) fn admin(&self) -> Result<Credentials, anyhow::Error> {
         Ok(self.authority.issue(&Subject::Client { cluster: self.cluster, name: "admin".parse()? })?)
     }

@@ -1,7 +1,8 @@
-//! The unfinished data directory `node.new`, and its file `newcomer` with the incarnation of an empty member.
+//! The staging directory `node.new`, in which a member with an empty volume stores its incarnation (in the file
+//! `newcomer`) while it waits to join.
 //!
-//! One rename turns the directory into the data directory. So the incarnation survives a restart, but no copy remains
-//! with which a member could format the same identity twice.
+//! One rename turns this directory into the data directory. So the incarnation survives a restart, but no copy remains
+//! from which a member could format the same identity twice.
 
 use core::time::Duration;
 use std::fs::{self, File, TryLockError};
@@ -34,7 +35,7 @@ pub(crate) struct UnfinishedDataDir {
 }
 
 impl UnfinishedDataDir {
-    /// Opens or makes the directory on `volume`.
+    /// Opens or creates the staging directory `node.new` on `volume`, and locks the volume.
     pub(crate) fn open(volume: &Path) -> Result<Self, anyhow::Error> {
         if !is_present(volume)? {
             make_new(volume)?;
@@ -64,13 +65,14 @@ impl UnfinishedDataDir {
             make_new(&path)?;
         }
         let file = path.join(FILE);
-        // The directory is emptied later, so check that this member made it. This file is the first that a member
-        // writes there.
+        // Refuse a directory that this member didn't create, because it will be emptied later. The incarnation file is
+        // the first that a member writes there.
         if !is_present(&file)? && !is_present(&file.with_extension("new"))? && has_more_than(&path, &NO_CONTENTS)? {
             bail!("{} wasn't created by this member, which needs that path: move the directory away", path.display());
         }
         let kept = fs::read_to_string(&file).ok().and_then(|text| text.strip_prefix(FIRST_LINE)?.trim().parse().ok());
-        // A new incarnation in place of an unreadable one is safe, as for a wiped volume.
+        // If the stored incarnation is missing or unreadable, generate a new one. That is as safe as starting on a
+        // wiped volume.
         let incarnation = kept.unwrap_or_else(|| Incarnation::from_bytes(random()));
         durable_file::replace(&file, format!("{FIRST_LINE}{incarnation}\n").as_bytes())
             .with_context(|| format!("writing {}", file.display()))?;
@@ -84,7 +86,8 @@ impl UnfinishedDataDir {
         addresses: &MemberAddresses,
         secret: &ClusterSecret,
     ) -> Result<PathBuf, anyhow::Error> {
-        // An earlier attempt may have been interrupted.
+        // Remove whatever an interrupted earlier attempt has left, except the incarnation file and the operator's
+        // files.
         for entry in fs::read_dir(&self.path)? {
             let entry = entry?;
             match entry.path() {
@@ -101,8 +104,8 @@ impl UnfinishedDataDir {
         address_file::write(&self.path, addresses)?;
         DataDir::fill(&self.path, file, &credentials, &draw_reset_key())?;
         let finished = self.path.with_extension("");
-        // Move these files last, so that an interrupted start most likely still finds its settings at their original
-        // path.
+        // Move the operator's files in last, so that after an interruption the next start most likely still finds its
+        // settings at their original path.
         for name in PREPARED {
             let from = finished.join(name);
             if from.is_symlink() || is_present(&from)? {
@@ -117,13 +120,14 @@ impl UnfinishedDataDir {
     }
 }
 
-/// Whether `path` holds anything other than a directory whose entries are all in `names`.
+/// Whether `path` exists, and is either not a directory or has an entry that isn't in `names`.
 fn has_more_than(path: &Path, names: &[&str]) -> Result<bool, anyhow::Error> {
     let reading = || format!("reading {}", path.display());
     Ok(is_present(path)? && !holds_only(path, names).map_err(|error| with_owner(path, error)).with_context(reading)?)
 }
 
-/// Makes an admitted member request its own promotion to voter until it has caught up, however long that takes.
+/// Makes a newly admitted member request its own promotion to voter, retrying until that succeeds, however long it
+/// takes to catch up.
 pub(crate) async fn become_voter(node: Node, id: NodeId, data_dir: PathBuf) {
     let file = data_dir.join(FILE);
     if is_absent(&file) {

@@ -14,7 +14,8 @@ use crate::bootstrap::plan::ClusterPlan;
 use crate::durable_file;
 use crate::file_access::is_present;
 
-/// Why this member must not take part in a bootstrap, with advice. `unfinished` is its unfinished data directory.
+/// Looks for evidence that the cluster already exists. Returns a message that explains why this member must not
+/// bootstrap, and what to do. `unfinished` is its unfinished data directory.
 pub(crate) fn find(unfinished: &Path, plan: &ClusterPlan) -> Result<Option<String>, anyhow::Error> {
     let exists = |file: &Path| is_present(file).with_context(|| format!("reading {}", file.display()));
     let file = unfinished.join(DIALLED);
@@ -36,7 +37,8 @@ pub(crate) fn find(unfinished: &Path, plan: &ClusterPlan) -> Result<Option<Strin
     }))
 }
 
-/// Records outside the volume that this host runs a member, if the plan names a directory for that.
+/// Writes a marker outside the volume which records that this host runs a member, if the plan has a host state
+/// directory.
 pub(crate) fn record_host(plan: &ClusterPlan) -> Result<(), anyhow::Error> {
     let Some((dir, file)) = plan.host_state.as_ref().zip(host_record(plan)) else { return Ok(()) };
     let write = || {
@@ -49,18 +51,20 @@ pub(crate) fn record_host(plan: &ClusterPlan) -> Result<(), anyhow::Error> {
     write().with_context(|| format!("writing {}; the host state needs a writable directory", file.display()))
 }
 
-/// The path of the host record, an empty file for each cluster.
+/// The path of the empty marker file which records that this host has run a member of the cluster.
 fn host_record(plan: &ClusterPlan) -> Option<PathBuf> {
     Some(plan.host_state.as_ref()?.join(format!("member-of-{}", plan.secret.cluster())))
 }
 
-/// Whether a member of an existing cluster dials `endpoint`, which has a member's id and no wire version.
+/// Waits to see whether a member of an existing cluster dials `endpoint`, which must have a real node id and support no
+/// wire version.
 ///
-/// Members keep dialling a peer that they have lost. They hang up on the id 0 without a trace, hence the member's id.
+/// Members keep dialling a peer that they have lost. The node id can't be 0, because dialling members then hang up
+/// without a trace.
 pub(crate) async fn is_dialled(endpoint: &QuicTransport) -> bool {
     let deadline = Instant::now() + QuicLimits::default().dial_pause_max + UNANSWERED_DIAL_TAIL;
-    // Both refusals happen only if the dialler has a certificate of the cluster. The first is a dial for this id, and
-    // the second a dial for another id.
+    // Both refusals prove that the dialler has a certificate of this cluster. `NoCommonVersion` results from a dial for
+    // this node id, and `UnexpectedNode` from a dial for another.
     let is_by_member = |refusal: &ConnectionCloseReason| {
         matches!(refusal, ConnectionCloseReason::NoCommonVersion | ConnectionCloseReason::UnexpectedNode)
     };
@@ -73,7 +77,7 @@ pub(crate) async fn is_dialled(endpoint: &QuicTransport) -> bool {
     true
 }
 
-/// Stores the result of [`is_dialled`], since the members may be down at the next start.
+/// Records on disk that [`is_dialled`] has found an existing cluster, since its members may be down at the next start.
 pub(crate) fn record_dial(unfinished: &Path) -> Result<(), anyhow::Error> {
     let file = unfinished.join(DIALLED);
     durable_file::replace(&file, b"").with_context(|| format!("writing {}", file.display()))
@@ -82,8 +86,8 @@ pub(crate) fn record_dial(unfinished: &Path) -> Result<(), anyhow::Error> {
 /// An empty file in the unfinished data directory, which records that a member of an existing cluster has dialled.
 const DIALLED: &str = "cluster-exists";
 
-/// The time from the last datagram of a dial that gets no response until its timeout, and a margin for the next
-/// handshake.
+/// Extra time to wait for an incoming dial. It covers the gap between a failing dial's last datagram and its timeout,
+/// plus a margin for the next handshake.
 const UNANSWERED_DIAL_TAIL: Duration = Duration::from_millis(2_500);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);

@@ -1,4 +1,4 @@
-//! The files beside the data directory of a member that starts with a secret.
+//! The files on a member's volume outside its data directory, in a cluster that is bootstrapped from a shared secret.
 //!
 //! ```text
 //! node/                          the data directory; `node-1/` after a restore
@@ -51,14 +51,15 @@ impl MemberVolume {
         Self(path.to_owned())
     }
 
-    /// Checks that a data directory belongs to `plan`, and adopts a newer CA and changed addresses.
+    /// Opens the volume that contains `directory`. Checks that the data directory matches `plan`, and adopts a newer CA
+    /// and changed addresses from the plan.
     pub(crate) fn around(directory: &mut DataDir, plan: &ClusterPlan) -> Result<Self, ServerError> {
         let (volume, last) = Self::checked(directory.path(), &directory.identity, plan)?;
         volume.update(directory, plan, last).or_kind(ErrorKind::Storage)?;
         Ok(volume)
     }
 
-    /// Checks that the data directory at `path` belongs to `plan`, without a lock or a change.
+    /// Checks that the data directory at `path` matches `plan`, without locking or changing it.
     pub(crate) fn check(path: &Path, plan: &ClusterPlan) -> Result<(), ServerError> {
         Self::checked(path, &NodeFile::read(path).or_kind(ErrorKind::Storage)?, plan).map(drop)
     }
@@ -74,7 +75,8 @@ impl MemberVolume {
         &self.0
     }
 
-    /// The members' addresses by name, at the last start of a data directory. Empty if it had no plan.
+    /// Reads the member list (addresses by name) that `data_dir` was last started with. Empty if it was started without
+    /// one.
     pub(crate) fn listed_around(data_dir: &Path) -> Result<BTreeMap<String, String>, anyhow::Error> {
         let Some(volume) = location::around(data_dir).map(Self) else { return Ok(BTreeMap::new()) };
         Ok(volume.last_plan()?.map(|plan| plan.members).unwrap_or_default())
@@ -96,7 +98,7 @@ impl MemberVolume {
         }
     }
 
-    /// Forgets the name of a data directory that is gone.
+    /// Deletes `plan.toml`, so that a new data directory isn't tied to the member name of the previous one.
     pub(crate) fn forget_plan(&self) -> io::Result<()> {
         durable_file::remove(&self.0.join(PLAN))
     }
@@ -138,10 +140,12 @@ impl MemberVolume {
         Ok(())
     }
 
-    /// Writes the authority of `secret` unless the volume has a later one, and returns the volume's authority.
+    /// Writes the CA of `secret` to the volume, unless the volume has a newer CA. Returns a secret with the CA that the
+    /// volume now has.
     fn take_authority(&self, file: &NodeFile, secret: &ClusterSecret) -> Result<ClusterSecret, anyhow::Error> {
         let bootstrap_record = BootstrapRecord { format: FORMAT, cluster: file.cluster, members: file.members.clone() };
-        // Missing or damaged files are replaced below. Unreadable ones may hold a later CA than the secret.
+        // Fail if a CA file exists but can't be read, since it may hold a newer CA than the secret. Missing or damaged
+        // files are replaced below.
         for path in [BOOTSTRAP_RECORD_FILE, AUTHORITY_CERTIFICATE, AUTHORITY_KEY].map(|name| self.0.join(name)) {
             if is_present(&path)? {
                 let read = fs::read(&path).map_err(|error| with_owner(&path, error));
@@ -187,7 +191,8 @@ impl MemberVolume {
             ensure!(is_ours, "{} belongs to another cluster: remove the directory, and restart", path.display());
             return self.save_members(addresses);
         }
-        // A temporary name that no operator would give to a credentials directory.
+        // Write under a temporary name first. Leftovers there are deleted, so it is a name that no operator would
+        // choose.
         let unfinished = path.with_extension("blockraft-part");
         if is_present(&unfinished)? {
             fs::remove_dir_all(&unfinished).with_context(|| format!("removing {}", unfinished.display()))?;
@@ -217,8 +222,8 @@ impl MemberVolume {
         Ok(())
     }
 
-    /// Returns when the client's certificate becomes "not yet valid", as when the clock is set back while the node
-    /// runs.
+    /// Waits until the `admin` client's certificate is "not yet valid", as happens when the clock is set back while the
+    /// node runs.
     async fn until_client_is_from_the_future(&self) {
         loop {
             sleep(INVALID_CHECK_INTERVAL).await;
@@ -230,8 +235,8 @@ impl MemberVolume {
         }
     }
 
-    /// Warns about members that aren't in the member list. If all listed volumes were lost, a new cluster would be
-    /// bootstrapped beside those members.
+    /// Warns about cluster members that aren't in the member list. If all listed volumes were lost, a second cluster
+    /// would be bootstrapped while those members still run.
     fn warn_of_unlisted(&self, addresses: &MemberAddresses) -> Result<(), anyhow::Error> {
         let listed: Vec<String> = self.last_plan()?.into_iter().flat_map(|plan| plan.members.into_values()).collect();
         for (node, address) in
@@ -243,7 +248,8 @@ impl MemberVolume {
         Ok(())
     }
 
-    /// Keeps the members and the certificate in the client credentials directory up to date, until the node stops.
+    /// Keeps the member addresses and the certificate in the client credentials directory up to date, until the node
+    /// stops.
     pub(crate) async fn keep_client(self, node: Node, data_dir: PathBuf, file: NodeFile) {
         let mut memberships = node.memberships();
         loop {
@@ -252,7 +258,7 @@ impl MemberVolume {
             let file = file.clone();
             let membership = memberships.borrow_and_update().membership.clone();
             let updating = spawn_blocking(move || {
-                // A new member first replays the configurations from before its admission.
+                // Ignore configurations without this node: a new member first replays those from before its admission.
                 if membership.incarnation(file.node).is_some() {
                     let addresses = address_file::of_members(&data_dir, &file, &membership);
                     volume.warn_of_unlisted(&addresses)?;
@@ -284,8 +290,8 @@ fn check(directory: &Path, file: &NodeFile, plan: &ClusterPlan, last: Option<&Pl
         "{path} belongs to cluster {found}, and the secret to cluster {wanted}: use the cluster's own secret, which \
          `blockraft secret --ca DIR` prints from a directory with ca.key, such as a restored volume"
     );
-    // The directory of a restored node or a single node also counts as a volume. The CA key must not be written to any
-    // other directory.
+    // Also accept the parent directory of a restored or single node as a volume, but no other directory, because the CA
+    // key is written there.
     let is_own = |volume_dir: &Path| {
         last.is_some()
             || BootstrapRecord::read(volume_dir).is_ok_and(|bootstrap_record| bootstrap_record.cluster == found)
@@ -325,7 +331,7 @@ mod tests {
     use crate::certificates::CaDirectory;
     use crate::init::{self, InitOptions};
 
-    /// This happens after one start with a clock that was six years ahead.
+    /// A start with a clock that is six years ahead leaves such a not-yet-valid certificate.
     #[tokio::test(start_paused = true)]
     async fn a_client_certificate_from_the_future_is_replaced_once() {
         let temporary = tempfile::tempdir().unwrap();

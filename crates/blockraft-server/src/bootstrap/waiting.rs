@@ -1,4 +1,5 @@
-//! An empty member exchanges inquiries with the other members until it has an identity.
+//! The bootstrap loop of a member with an empty volume: it asks the other members for their state, and responds to
+//! them, until it is assigned a node id.
 
 use core::time::Duration;
 use std::path::{Path, PathBuf};
@@ -33,7 +34,8 @@ use crate::error::{ErrorKind, ResultErrorKindExt, ServerError, blocking};
 use crate::init::draw_reset_key;
 use crate::settings::Settings;
 
-/// Waits for an identity, formats the data directory on the volume `dir`, and returns the directory's path.
+/// Waits until this member is assigned a node id, formats the data directory on the volume `dir`, and returns the
+/// directory's path.
 pub(crate) async fn until_formatted(
     dir: &Path,
     plan: &ClusterPlan,
@@ -81,15 +83,17 @@ pub(crate) async fn until_formatted(
     blocking(move || format().or_kind(ErrorKind::Storage)).await
 }
 
-/// The identity that an empty member has got.
+/// The node identity and member addresses that were assigned to a member with an empty volume.
 struct AssignedIdentity {
     file: NodeFile,
     addresses: MemberAddresses,
-    /// Whether this member has made the first configuration itself.
+    /// Whether this member created the cluster's first configuration itself, instead of getting it from a running
+    /// member.
     is_bootstrap: bool,
 }
 
-/// Listens on the member's address, without peers. A waiting member has the id 0, which no member has.
+/// Listens on the member's address for bootstrap inquiries, and accepts no peers. While it waits, a member uses node id
+/// 0, which is never assigned.
 fn listen(
     plan: &ClusterPlan,
     node: NodeId,
@@ -111,7 +115,7 @@ fn listen(
     })?)
 }
 
-/// Responds to inquiries until `work` is done, and then closes the endpoint.
+/// Responds to the other members' bootstrap inquiries until `work` is done, and then closes the endpoint.
 async fn respond_during<T>(
     endpoint: &QuicTransport,
     questions: ClientListener,
@@ -161,7 +165,8 @@ async fn ask_until_decided(
             BootstrapStep::AwaitMembers(obstacles) if obstacles.is_empty() => {
                 info!(first = plan.members.keys().next(), "waiting_for_first_member_to_form_the_cluster");
             }
-            // Members never start at the same moment, so this isn't a warning yet. The later reminder is one.
+            // Members never start at exactly the same moment, so log this as info at first. It becomes a warning after
+            // `REMINDER_INTERVAL`.
             BootstrapStep::AwaitMembers(obstacles)
                 if began.elapsed() < REMINDER_INTERVAL && round.values().any(Result::is_err) =>
             {
@@ -180,7 +185,7 @@ async fn ask_until_decided(
     }
 }
 
-/// Asks all other members. A response with this member's identity ends the round early.
+/// Asks all other members for their state. Returns early if a response assigns this member its node id.
 async fn ask_all(plan: &ClusterPlan, credentials: &Credentials, decider: &BootstrapDecider<'_>) -> InquiryRound {
     let mut asking = FuturesUnordered::new();
     for (name, address) in plan.members.iter().filter(|(name, _)| **name != plan.name) {

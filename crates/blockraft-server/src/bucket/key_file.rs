@@ -1,4 +1,5 @@
-//! The file `bucket.env`, with the server and the keys of a bucket. No error quotes the file, which has secrets.
+//! Parses `bucket.env`, the file with a bucket's S3 endpoint and credentials. Errors never quote the file, because it
+//! contains secrets.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -13,7 +14,8 @@ use blockraft_objects_s3::S3Settings;
 use crate::file_access::is_absent;
 use crate::location;
 
-/// The settings in a file of the form of `bucket.env`, or else in the environment. An open store rereads the file's keys.
+/// Reads S3 settings from a file in the format of `bucket.env`, falling back to the environment. A store opened with
+/// them rereads the access keys from the file.
 ///
 /// # Errors
 /// The file is missing or malformed.
@@ -24,7 +26,8 @@ pub fn s3_settings(file: &Path) -> Result<S3Settings, ObjectError> {
     settings.map_err(|message| ObjectError::new(ErrorKind::Refused, message))
 }
 
-/// The settings in `first`, which was read from `path`.
+/// Builds S3 settings from the variables in `first`, falling back to `environment`. Renewed access keys are reread from
+/// `path`, the file that `first` came from.
 pub(crate) fn settings(
     path: &Path,
     first: KeyFile,
@@ -41,15 +44,16 @@ pub(crate) fn settings(
     })
 }
 
-/// The variables of a file, which may be missing.
+/// The variables set in a `bucket.env` file. Empty if the file is missing.
 #[derive(Default)]
 pub(crate) struct KeyFile(BTreeMap<&'static str, String>);
 
 impl KeyFile {
-    /// Finds the key file: the one that [`KEY_FILE_VARIABLE`] names, or else the one in the data directory or in the
-    /// directory that contains it. Also returns a warning if there are several.
+    /// Finds the bucket credentials file: the one given in [`KEY_FILE_VARIABLE`], or else the one in the data directory
+    /// or in the directory that contains it. Also returns a warning if there are several.
     ///
-    /// Several files aren't an error, because that would cut a running node off from its evicted blocks.
+    /// Several files aren't an error, because that would cut a running node off from the blocks that it has evicted to
+    /// the bucket.
     pub(crate) fn find(data_dir: &Path, environment: impl Fn(&str) -> Option<String>) -> (PathBuf, Option<String>) {
         let named = environment(KEY_FILE_VARIABLE).map(|text| PathBuf::from(value::clean(&text)));
         let named = named.filter(|path| !path.as_os_str().is_empty());
@@ -57,8 +61,8 @@ impl KeyFile {
         let mut files: Vec<_> = present.into_iter().chain(location::files(data_dir, KEY_FILE)).collect();
         files.dedup_by_key(|file| file.canonicalize().ok());
         let mut files = files.into_iter();
-        // Error messages recommend this path. Without a data directory, use the outer directory: a restore refuses a
-        // directory that already has a data directory.
+        // If no file exists, return the path that error messages should recommend. Without a data directory, that is in
+        // the parent directory, because a restore refuses a target that already has a data directory.
         let outer = location::around(data_dir).filter(|_| is_absent(data_dir));
         let used = files.next().or(named).unwrap_or_else(|| outer.as_deref().unwrap_or(data_dir).join(KEY_FILE));
         let warning = files.next().map(|outer| {
@@ -82,13 +86,14 @@ impl KeyFile {
         Ok(file)
     }
 
-    /// The value of a variable. Variables that belong together come all from the file, or all from the environment.
+    /// Looks up a variable in the file, or else in the environment. Related variables, such as an access key and its
+    /// secret, all come from the same source.
     pub(crate) fn over(&self, name: &str, environment: impl Fn(&str) -> Option<String>) -> Option<String> {
         let group = GROUPS.iter().find(|group| group.contains(&name))?;
         if group.iter().any(|other| self.0.contains_key(other)) { self.0.get(name).cloned() } else { environment(name) }
     }
 
-    /// The values of all variables, to detect a change.
+    /// The effective values of all variables, which callers compare to detect a change.
     pub(crate) fn values(&self, environment: impl Fn(&str) -> Option<String>) -> Vec<Option<String>> {
         GROUPS.into_iter().flatten().map(|name| self.over(name, &environment)).collect()
     }
@@ -139,14 +144,15 @@ fn assignment(line: &str) -> Result<(&'static str, &str), &'static str> {
 
 pub(crate) const KEY_FILE: &str = "bucket.env";
 
-/// Names a file outside the volume.
+/// The environment variable with the path of a bucket credentials file outside the volume.
 const KEY_FILE_VARIABLE: &str = "BLOCKRAFT_BUCKET_CREDENTIALS_FILE";
 
 const CA_BUNDLE: &str = "AWS_CA_BUNDLE";
 const IDENTITY_FILE: &str = "AWS_WEB_IDENTITY_TOKEN_FILE";
 const CONTAINER_FILE: &str = "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE";
 
-/// The variables that `S3Settings::from_variables` reads.
+/// The variables that `S3Settings::from_variables` reads, in groups that must come from the same source: the file or
+/// the environment.
 const GROUPS: [&[&str]; 14] = [
     &["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"],
     &["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_CREDENTIAL_SOURCE"],

@@ -15,7 +15,7 @@ use tracing::warn;
 use crate::bucket::key_file::{self, KeyFile};
 use crate::bucket::threads::{BucketThreads, ThreadedObjectStore};
 
-/// The bucket opener of a server, unless the program supplies its own.
+/// The bucket opener that a server uses unless the application supplies its own.
 #[derive(Clone, Debug)]
 pub(crate) struct DefaultBucketOpener {
     data_dir: PathBuf,
@@ -24,8 +24,8 @@ pub(crate) struct DefaultBucketOpener {
     last: Arc<Mutex<Option<OpenBucket>>>,
 }
 
-/// An open store, which is reused until a variable changes or a request is refused. It caches the credentials of a
-/// role, whose credential service may be down for longer than the bucket.
+/// An open bucket, which is reused until a credentials variable changes or a request is refused. Reuse keeps an IAM
+/// role's cached credentials, which matters because the credential service may be down for longer than the bucket.
 struct OpenBucket {
     target: Target,
     variables: Vec<Option<String>>,
@@ -48,7 +48,7 @@ impl DefaultBucketOpener {
         }
     }
 
-    /// Ends all requests and the threads.
+    /// Cancels all bucket requests, and stops their threads.
     pub(crate) async fn stop(&self) {
         self.threads.stop().await;
     }
@@ -100,7 +100,7 @@ impl BucketOpener for DefaultBucketOpener {
     }
 }
 
-/// An opener for [a restore](crate::backup::RestoreOptions::bucket_opener) that uses only these settings.
+/// Returns a bucket opener for [a restore](crate::backup::RestoreOptions::bucket_opener) that uses only these settings.
 #[must_use]
 pub fn s3_opener(settings: S3Settings) -> Arc<dyn BucketOpener> {
     Arc::new(ConfiguredBucketOpener(settings))

@@ -63,7 +63,7 @@ impl BucketThreads {
         }
     }
 
-    /// Whether a request was refused since the last call.
+    /// Returns whether the bucket has refused a request since the last call, and resets the flag.
     pub(super) fn take_refusal(&self) -> bool {
         self.was_refused.swap(false, Ordering::Relaxed)
     }
@@ -106,7 +106,7 @@ impl ObjectStore for ThreadedObjectStore {
         let (counter, mut count) = watch::channel(0);
         let add = move |bytes: usize| counter.send_modify(|count| *count += bytes);
         let read = self.threads.run(async move { store.get_watched(&key, range, &add).await });
-        // Ends when the read drops the counter.
+        // Forward the read's progress to the caller's task. The loop ends when the finished read drops `counter`.
         let report = async {
             let mut reported = 0;
             while count.changed().await.is_ok() {
@@ -149,7 +149,7 @@ impl ObjectStore for ThreadedObjectStore {
     }
 }
 
-/// One thread serves reads while the other signs a pack.
+/// The number of bucket threads: one can serve reads while the other signs a pack upload.
 const WORKERS: usize = 2;
 
 const PAGE_OBJECTS_MAX: usize = 1_000;

@@ -1,4 +1,5 @@
-//! The record of one client key, as a reference and as a line of the copy on a volume.
+//! The record of one issued client key, and its two encodings: as a reference in the catalog, and as a line of
+//! `issued/cluster.txt` on a member's volume.
 
 use core::fmt::Write;
 use core::time::Duration;
@@ -9,7 +10,7 @@ use blockraft_catalog::settings_records::cid_of;
 use blockraft_transport_quic::pki::authority::CertificateValidity;
 use blockraft_transport_quic::{ClientName, KeyFingerprint};
 
-/// A key that was issued to a client. It holds nothing secret.
+/// The record of a key that was issued to a client. It contains nothing secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct IssuedKeyRecord {
     pub(crate) name: ClientName,
@@ -19,14 +20,15 @@ pub(crate) struct IssuedKeyRecord {
     pub(crate) issuer: Option<KeyFingerprint>,
 }
 
-/// A record in the copy on a volume.
+/// A client key record from a volume's local copy of the cluster's records.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct CopiedClientRecord {
     pub(crate) record: IssuedKeyRecord,
     pub(crate) is_revoked: bool,
 }
 
-/// The start and the end of the validity in seconds since 1970, and the issuer.
+/// A certificate's validity as stored in a reference: start and end in Unix seconds, and the fingerprint of the issuing
+/// CA's key.
 type StoredValidity = (u64, u64, Option<[u8; 32]>);
 
 impl IssuedKeyRecord {
@@ -34,7 +36,7 @@ impl IssuedKeyRecord {
         self.name.as_str() == ADMIN
     }
 
-    /// The reference's name after [`KEYS`], and its target.
+    /// Encodes the record as a reference. Returns its name without the [`KEYS`] prefix, and its target.
     pub(crate) fn to_reference(&self) -> (String, ReferenceTarget) {
         let CertificateValidity { from, until } = self.validity;
         let stored: StoredValidity = (seconds(from), seconds(until), self.issuer.map(|issuer| *issuer.as_bytes()));
@@ -66,7 +68,7 @@ pub(crate) fn encode_copy(records: &[CopiedClientRecord]) -> String {
     text
 }
 
-/// Skips damaged lines, which the running member writes again.
+/// Parses a volume's local copy of the client key records. Skips damaged lines; the running member rewrites them.
 pub(crate) fn decode_copy(text: &str) -> Vec<CopiedClientRecord> {
     let decode = |line: &str| {
         let [name, key, from, until, issuer, state] = line.split(' ').collect::<Vec<_>>().try_into().ok()?;
@@ -89,7 +91,7 @@ pub(crate) const KEYS: &str = "blockraft/client/key/";
 /// The prefix of the references that mark each member's `admin` key as in use. The member's id follows.
 pub(crate) const IN_USE: &str = "blockraft/client/member/";
 
-/// The copy's name in `issued/`.
+/// The file in `issued/` with the volume's local copy of the cluster's client key records.
 pub(crate) const COPY: &str = "cluster.txt";
 
 const FIRST_LINE: &str = "# blockraft client keys 1";

@@ -21,7 +21,8 @@ use crate::own_references::{self, ReferenceListing};
 use crate::revoked_keys::REVOKED_KEYS_PREFIX;
 use crate::{durable_file, file_access};
 
-/// Runs until the node stops. Writes nothing while the volume and the cluster agree.
+/// Keeps the client key records of `volume` and the cluster in sync until the node stops. Writes nothing while they
+/// agree.
 pub(crate) async fn run(node: Node, volume: PathBuf) {
     let mut task = ClientRecordReplicator {
         node,
@@ -34,7 +35,8 @@ pub(crate) async fn run(node: Node, volume: PathBuf) {
     };
     loop {
         let pause = match Box::pin(task.step()).await {
-            // A command may be waiting for its record to appear in the copy.
+            // After a change, sync again soon: a command may be waiting for its record to appear in the volume's local
+            // copy.
             Ok(changes) if changes > 0 => INTERVAL / 10,
             Ok(_) => INTERVAL,
             Err(error) => {
@@ -50,19 +52,21 @@ struct ClientRecordReplicator {
     node: Node,
     volume: PathBuf,
     scan: Option<VolumeRecordScan>,
-    /// The records in the volume's copy, if this task has checked it since the last scan.
+    /// The cluster's records as last written to the volume's local copy. `None` until that copy has been checked after
+    /// the last volume scan.
     copied: Option<Vec<CopiedClientRecord>>,
-    /// The catalog's position at which nothing was left to do for the last scan.
+    /// The applied log position at which the volume and the cluster were last found in sync. Reset by each new volume
+    /// scan.
     settled: Option<Position>,
     is_caught_up: bool,
     warned: Option<Instant>,
 }
 
-/// The records that the volume held when it was last read.
+/// The client key records that were found on the volume when it was last scanned.
 struct VolumeRecordScan {
     at: Instant,
     modified: [Option<SystemTime>; 2],
-    /// How long the scan stays valid while `modified` stays the same.
+    /// How long until the volume is scanned again, even if the modification times in `modified` don't change.
     lifetime: Duration,
     records: Vec<IssuedKeyRecord>,
     admin: Option<KeyFingerprint>,
@@ -74,7 +78,7 @@ impl ClientRecordReplicator {
         if self.node.current_leader().is_none() {
             return Ok(0);
         }
-        // Each direction works even if the other fails.
+        // If the volume can't be scanned, only warn: the cluster's records can still be copied to it.
         if let Err(error) = self.scan().await {
             self.warn(&format!("{error:#}"));
         }
@@ -82,7 +86,8 @@ impl ClientRecordReplicator {
         if self.settled == applied {
             return Ok(0);
         }
-        // After a start, the catalog may be older than the volume's copy.
+        // Make the first read linearizable: just after a start, the local catalog may be older than the volume's copy
+        // of the records.
         let consistency = if self.is_caught_up { Consistency::Local } else { Consistency::Linearizable };
         let listing = own_references::list(&self.node, KEYS, consistency).await?;
         self.is_caught_up = true;
@@ -91,14 +96,16 @@ impl ClientRecordReplicator {
         if let Err(error) = &copied {
             self.warn(&format!("{error:#}"));
         }
-        // The step isn't complete while the scan is recent, because `publish` then holds back the `admin` keys.
+        // Don't treat the records as in sync right after a scan, because `publish` then still withholds the `admin`
+        // keys.
         let is_complete = copied.is_ok() && self.scan.as_ref().is_none_or(|scan| scan.at.elapsed() >= INTERVAL);
         let changes = self.publish(&listing).await?;
         self.settled = applied.filter(|_| is_complete && changes == 0);
         Ok(changes)
     }
 
-    /// Reads the volume again if a file was replaced, which changes its directory.
+    /// Rescans the volume's certificates if the last scan has expired, or if a directory's modification time shows that
+    /// a file was replaced.
     async fn scan(&mut self) -> Result<(), anyhow::Error> {
         let last = self.scan.as_ref().map(|scan| scan.modified);
         let is_due = self.scan.as_ref().is_none_or(|scan| scan.lifetime <= scan.at.elapsed());
@@ -109,7 +116,8 @@ impl ClientRecordReplicator {
             if is_unchanged && !is_due {
                 return Ok(None);
             }
-            // Some file systems have coarse times, and miss a second change.
+            // Rescan sooner after a change: with coarse timestamps, a second change may leave the modification time
+            // unchanged.
             let lifetime = if is_unchanged { IDLE_RESCAN_INTERVAL } else { RESCAN_INTERVAL };
             let (records, admin) = CaDirectory::open(&volume)?.key_records()?;
             Ok::<_, anyhow::Error>(Some(VolumeRecordScan { at: Instant::now(), modified, lifetime, records, admin }))
@@ -145,7 +153,8 @@ impl ClientRecordReplicator {
         own_references::delete_those_of_removed(node, IN_USE, &in_use).await?;
 
         let now = UNIX_EPOCH + Duration::from_millis(node.cluster_time().now());
-        // A renewal writes `issued/` before the credentials, so a new `admin` key may not look in use yet.
+        // Withhold `admin` keys right after a scan. A renewal writes `issued/` before the credentials, so a new `admin`
+        // key may not appear to be in use yet.
         let own = scan.records.iter().filter(|record| !record.is_admin() || scan.at.elapsed() >= INTERVAL);
         let ReferenceChanges { changes, left_out } = changes(own, listing, now, RECORDS_MAX);
         let count = changes.len();
@@ -166,15 +175,15 @@ impl ClientRecordReplicator {
     }
 }
 
-/// The next changes of references, in order.
+/// The reference changes that publish a volume's client key records, in the order in which to apply them.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct ReferenceChanges {
     pub(super) changes: Vec<(String, Option<ReferenceTarget>)>,
-    /// The keys for which the cluster has no space.
+    /// The number of keys that can't be recorded, because the cluster has reached its limit.
     pub(super) left_out: usize,
 }
 
-/// Adds the unexpired records that the cluster lacks.
+/// Computes the reference changes that add the unexpired `own` records that the cluster lacks.
 ///
 /// An expired record is deleted only to make space, so that a wrong clock can't empty the list.
 pub(super) fn changes<'a>(
@@ -227,12 +236,13 @@ fn write_copy(volume: &Path, records: &[CopiedClientRecord]) -> Result<(), anyho
 /// The maximum number of client keys that a cluster records. It equals the number of keys that a cluster can revoke.
 const RECORDS_MAX: usize = crate::revoked_keys::REVOKED_KEYS_MAX;
 
-/// The maximum number of records that a member adds before it counts them again. A member can exceed the limit by at
-/// most this number.
+/// The maximum number of records that a member adds before it recounts the cluster's records. A member can exceed
+/// `RECORDS_MAX` by at most this number.
 const ADDITIONS_MAX: usize = 100;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 const RESCAN_INTERVAL: Duration = Duration::from_secs(60);
-/// Idle rescans are rare, because a scan verifies the signature of every certificate.
+/// How often an unchanged volume is rescanned. This is rare, because a scan verifies the signature of every
+/// certificate.
 const IDLE_RESCAN_INTERVAL: Duration = Duration::from_secs(900);
 const WARNING_INTERVAL: Duration = Duration::from_secs(600);

@@ -18,16 +18,18 @@ use crate::settings::shared::{ClusterValues, DENYLIST, is_denylist};
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct SettingsCache {
-    /// The index of the last change.
+    /// The log index of the last change to the cluster's settings.
     pub(super) changed: u64,
-    /// A long denylist appears as [`PLACEHOLDER`] and the hash of its value.
+    /// The settings' values by key. A long denylist is represented by [`PLACEHOLDER`] followed by the hash of its
+    /// value.
     pub(super) values: ClusterValues,
 }
 
-/// A long denylist that was read.
+/// A long denylist that has been parsed, and copied to a staging file.
 pub(super) struct LongDenylist {
     pub(super) rules: Denylist,
-    /// The file with the text, for [`SettingsCache::write`]. The rules apply even if the disk is full.
+    /// The staging file with the list's text, which [`SettingsCache::write`] moves into place. The parsed rules apply
+    /// even if writing it failed, as on a full disk.
     pub(super) staged: io::Result<File>,
 }
 
@@ -46,7 +48,8 @@ impl SettingsCache {
         kept.inspect_err(|error| warn!(path = %path.display(), error, "cluster_settings_not_kept")).unwrap_or_default()
     }
 
-    /// Writes the lists first, so that after a crash they are at least as recent as the other values.
+    /// Saves the cache to the data directory. The denylist files are written first, so that after a crash they are at
+    /// least as recent as the other values.
     pub(super) fn write(
         &self,
         data_dir: &Path,
@@ -68,7 +71,7 @@ impl SettingsCache {
         Ok(())
     }
 
-    /// The rules of a list, or an error message.
+    /// Parses the cached denylist `key`, or returns an error message.
     pub(super) fn denylist(&self, data_dir: &Path, key: &str) -> Result<Denylist, String> {
         if self.is_long(key) {
             let name = file_name(key);
@@ -85,7 +88,8 @@ impl SettingsCache {
 }
 
 impl LongDenylist {
-    /// Parses and copies one page at a time. `None` if the text isn't a valid list.
+    /// Parses a denylist page by page, while copying its text to a staging file. Returns `None` if the text isn't a
+    /// valid list.
     pub(super) fn read(data_dir: &Path, key: &str, pages: impl Iterator<Item = Vec<u8>>) -> Option<Self> {
         let path = data_dir.join(staged_name(key));
         let mut staged = File::options().write(true).create(true).truncate(true).mode(0o600).open(path);
@@ -100,7 +104,7 @@ impl LongDenylist {
         Some(Self { rules, staged })
     }
 
-    /// Deletes the text of a list that was read, but not written.
+    /// Deletes the staging file of a denylist that was parsed but not moved into place.
     pub(super) fn discard(data_dir: &Path, key: &str) -> io::Result<()> {
         fs::remove_file(data_dir.join(staged_name(key)))
     }
@@ -129,7 +133,8 @@ const SETTINGS_FILE: &str = "cluster-settings";
 
 const DENYLIST_FILE: &str = "cluster-denylist";
 
-/// No valid list begins like this, not even with a header: it looks like a rule, but isn't one.
+/// The prefix of the value that stands in for a long denylist in the cache. It looks like a rule but isn't one, so no
+/// valid list can begin with it, even one with a header.
 pub(super) const PLACEHOLDER: &str = "//see-cluster-denylist:";
 
 #[cfg(test)]

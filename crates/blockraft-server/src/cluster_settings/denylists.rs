@@ -25,7 +25,7 @@ pub async fn named_denylists(client: &Client) -> Result<Vec<String>, DagError> {
     Ok(names(client).await?.into_iter().filter_map(|(key, is_set)| is_set.then_some(key)).collect())
 }
 
-/// The blocks of the large denylists, each with the key of its list.
+/// The blocks in which large denylists are stored, each with the setting key of its list.
 ///
 /// # Errors
 /// See [`ClusterSettingError`].
@@ -49,7 +49,7 @@ pub async fn appended_rules(client: &Client, key: &str) -> Result<String, Cluste
     Ok(appended(&text(&read(client, key).await?, key)?).to_owned())
 }
 
-/// The key of every named list that ever existed, and whether it is set.
+/// Lists the key of every named denylist that ever existed, and whether it is currently set.
 async fn names(client: &Client) -> Result<Vec<(String, bool)>, DagError> {
     let heads = listed(client, &format!("{SETTINGS}{DENYLIST}."), Consistency::Linearizable).await?;
     let named = heads.into_iter().filter_map(|head| {
@@ -61,7 +61,7 @@ async fn names(client: &Client) -> Result<Vec<(String, bool)>, DagError> {
     Ok(named.collect())
 }
 
-/// The whole text of a list.
+/// Returns the full text of a denylist, including the part that is stored in blocks.
 pub(super) async fn list_text(client: &Client, key: &str, found: &SettingValue) -> Result<String, ClusterSettingError> {
     let value = text(found, key)?;
     if !value.contains(FILE_RULE) {
@@ -70,7 +70,8 @@ pub(super) async fn list_text(client: &Client, key: &str, found: &SettingValue) 
     if let Some(list) = read_file(client, key, &value).await? {
         return Ok(list);
     }
-    // The file is missing. A later change deletes the file, so check whether there was one.
+    // The list's blocks are missing. Replacing a list deletes its old blocks, so reread the value to tell a concurrent
+    // change from damage.
     let is_unchanged = read(client, key).await?.record == found.record;
     Err(if is_unchanged {
         ClusterSettingError::Foreign(key.to_owned())
@@ -97,7 +98,7 @@ async fn read_file(client: &Client, key: &str, value: &str) -> Result<Option<Str
     Ok(String::from_utf8(bytes).ok())
 }
 
-/// Writes a list's value. Needs no block, so it works on full disks and without the
+/// Writes a denylist's value to the catalog only. This stores no block, so it works with full disks and without the
 /// bucket.
 pub(super) async fn append_in_catalog(
     client: &Client,
@@ -111,7 +112,7 @@ pub(super) async fn append_in_catalog(
     write(client, key, found, value).await
 }
 
-/// Replaces a list, and waits until it is in force. Fails if it has changed since it was `found`.
+/// Replaces a denylist, and waits until the members apply it. Fails if the stored value is no longer `found`.
 pub(super) async fn replace_list(
     client: &Client,
     key: &str,
@@ -121,7 +122,8 @@ pub(super) async fn replace_list(
     if key != DENYLIST && found.claim.value.is_none() {
         check_new_name(client, key).await?;
     }
-    // Each of these files belongs to a value that this change replaces, or to a writer that it overtakes.
+    // All files in the index can be deleted afterwards: each belongs to a value that this change replaces, or to a
+    // concurrent write that it aborts.
     let (found_index, index) = read_index(client, key).await?;
     let older = DenylistBlockFile::all_in(&index);
     if list.len() <= INLINE_BYTES_MAX {
@@ -140,7 +142,7 @@ pub(super) async fn replace_list(
         Ok(true) => match write(client, key, found, &file.value()).await {
             Ok(()) => (Ok(()), older),
             Err(error @ ClusterSettingError::Overtaken(_)) => (Err(error), vec![file]),
-            // Keep the file: the write may have succeeded, and the value then names it.
+            // Keep the uploaded file: the write may have succeeded, and the list's value then refers to it.
             Err(error) => return Err(error),
         },
         Ok(false) => match write(client, key, found, list).await {
@@ -177,7 +179,7 @@ async fn check_new_name(client: &Client, key: &str) -> Result<(), ClusterSetting
     Err(ClusterSettingError::Invalid(problem))
 }
 
-/// Stores and pins a file. Returns false if the cluster's `block_bytes_max` is too small for it.
+/// Stores and pins the blocks of a denylist file. Returns false if they exceed the cluster's `block_bytes_max`.
 async fn upload(
     client: &Client,
     key: &str,
@@ -199,14 +201,15 @@ async fn upload(
     stored
 }
 
-/// A damaged index counts as empty, so that the list stays replaceable.
+/// Reads the index of a denylist's files. A damaged index is treated as empty, so that the list can still be replaced.
 async fn read_index(client: &Client, key: &str) -> Result<(SettingValue, String), ClusterSettingError> {
     let found = read(client, &index_key(key)).await?;
     let index = found.texts.as_ref().map(|texts| texts.concat()).unwrap_or_default();
     Ok((found, index))
 }
 
-/// The list's next change deletes the files that this call leaves.
+/// Unpins and deletes old files of a denylist. Errors are only logged, since the list's next change deletes any files
+/// that remain.
 async fn delete_files(client: &Client, key: &str, files: &[DenylistBlockFile]) {
     if let Err(error) = try_delete_files(client, key, files).await {
         debug!(key, %error, "old_setting_not_removed");
@@ -238,12 +241,12 @@ fn block_failure(key: &str, error: impl Into<anyhow::Error>) -> ClusterSettingEr
     ClusterSettingError::Block { key: key.to_owned(), problem: format!("{:#}", error.into()) }
 }
 
-/// A list up to this size stays in the catalog, where it depends on no pin and no bucket. So do the rules of
-/// an append up to this size.
+/// The maximum size of a denylist, or of one batch of appended rules, that is stored directly in the catalog, where it
+/// depends on no pin and no bucket.
 pub(super) const INLINE_BYTES_MAX: usize = 32 << 10;
 
-/// The maximum number of list names. The head references of removed lists remain, and members read all heads as one
-/// page.
+/// The maximum number of denylist names that a cluster can ever use. A removed list leaves a reference behind, and
+/// members read the references of all settings as one page.
 const NAMES_MAX: usize = 256;
 
 const _: () = assert!(3 * NAMES_MAX <= blockraft_blocks::store::LIST_LIMIT_MAX);

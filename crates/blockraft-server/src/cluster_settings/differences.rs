@@ -14,7 +14,8 @@ use crate::cluster_settings::records::{NO_GATEWAY, SETTING_REPORTS_PREFIX, Setti
 use crate::cluster_settings::values::listed;
 use crate::settings::shared::{DENYLIST, KEYS};
 
-/// A message for each setting in which members differ, and one if no member can serve the sites.
+/// Returns a message for each setting in which members differ, and one if no member has a gateway to serve
+/// `http_sites`.
 ///
 /// `nodes` is from [`Client::status_all`]. Needs no quorum.
 ///

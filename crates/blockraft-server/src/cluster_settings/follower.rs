@@ -1,7 +1,7 @@
-//! Applies the cluster's settings at a member.
+//! Applies the cluster-wide settings on a member.
 //!
-//! The member also keeps them in a file. After a crash or a rebuild, its catalog is older than that file until a leader
-//! is back.
+//! The member also caches them in a file, because after a crash or a rebuild its catalog can be outdated until there is
+//! a leader again.
 //!
 //! A long denylist is [loaded](super::list_load) concurrently with the other changes. Its appended rules apply at once.
 
@@ -28,7 +28,7 @@ use crate::cluster_settings::reporter::{ListenerProblems, SettingsReporter};
 use crate::cluster_settings::sites::keep_sites;
 use crate::settings::shared::{ClusterValues, DENYLIST, EffectiveSettings, SHARE, is_denylist};
 
-/// A member's own settings, and the last known ones of the cluster.
+/// A member's local settings, and its cached copy of the cluster-wide settings.
 pub(crate) struct KnownSettings {
     own: EffectiveSettings,
     data_dir: PathBuf,
@@ -39,25 +39,27 @@ pub(crate) struct SettingsFollower {
     node: Node,
     watch: SettingsWatch,
     known: KnownSettings,
-    /// The index of the last change that was read from the catalog.
+    /// The log index of the last settings change that was read from the catalog.
     read: Option<u64>,
-    /// The stored chunks from which each known value was read. Stored chunks never change, so the same chunks mean the
-    /// same value.
+    /// For each setting, the ids of the catalog chunks from which its cached value was read. Chunks are immutable, so
+    /// the same ids mean the same value.
     runs: BTreeMap<String, Vec<SettingChunkId>>,
-    /// The known value of each denylist in force, possibly an earlier one.
+    /// For each denylist, the value that is currently enforced. It may be older than the cluster's value.
     lists: ClusterValues,
-    /// The placeholder of each long denylist that was read from the cluster, and copied to the data directory.
+    /// For each long denylist that was copied from the cluster to the data directory, the placeholder that identifies
+    /// the copied version.
     copied: ClusterValues,
-    /// The long denylists whose latest version isn't in force yet.
+    /// The long denylists whose latest version hasn't been loaded yet.
     pending: BTreeMap<String, PendingDenylist>,
     /// The error message for each value that couldn't be read from the catalog.
     unreadable: BTreeMap<String, String>,
-    /// Whether the member has caught up since it last had no leader. Only then do the commands that change a list
-    /// wait for this member.
+    /// Whether the member has caught up since it last had no leader. Only then does a command that changes a denylist
+    /// wait for this member to load it.
     is_current: bool,
-    /// Whether the member's copies may be older than the known values.
+    /// Whether the last write of the cache files failed, so that they may be older than the values in memory.
     is_unsaved: bool,
-    /// Whether a change was applied without rereading the other values, which therefore still need a check.
+    /// Whether the last update reused cached values of unchanged settings, whose stored chunks therefore still need an
+    /// integrity check.
     is_check_due: bool,
     in_force: EffectiveSettings,
     denylist: ActiveDenylist,
@@ -69,11 +71,11 @@ pub(crate) struct SettingsFollower {
 #[derive(Clone)]
 struct PendingDenylist {
     load: Arc<DenylistLoadInput>,
-    /// Whether requests wait for the next attempt.
+    /// Whether requests are held back until the next attempt to load this denylist has finished.
     holds_requests: bool,
-    /// The time of the next attempt.
+    /// When to make the next attempt to load the denylist.
     due: Instant,
-    /// Why the last attempt failed.
+    /// Why the last attempt to load the denylist failed.
     problem: Option<String>,
 }
 
@@ -83,14 +85,15 @@ impl KnownSettings {
         Self { own, data_dir: data_dir.to_owned(), kept: Arc::new(SettingsCache::read(data_dir)) }
     }
 
-    /// The policy to start the node with.
+    /// The tiering policy to start the node with, from its local settings and the cached cluster-wide ones.
     pub(crate) fn cold(&self) -> TieringPolicy {
         self.own.under(&self.kept.values).0.cold
     }
 }
 
 impl SettingsFollower {
-    /// Applies the settings that the member knows without the catalog.
+    /// Creates the follower, and applies the initial settings: those in the local catalog, or the cached ones if the
+    /// catalog is outdated or unreadable.
     pub(crate) async fn start(node: &Node, known: KnownSettings, denylist: ActiveDenylist) -> Self {
         let mut follower = Self {
             node: node.clone(),
@@ -126,12 +129,13 @@ impl SettingsFollower {
         self.hosts.subscribe()
     }
 
-    /// The sender for the listeners' problems, to be set once the member serves HTTP.
+    /// Returns the sender through which the server reports problems of its HTTP listeners, once they have started.
     pub(crate) fn listeners(&self) -> watch::Sender<ListenerProblems> {
         self.listeners.clone()
     }
 
-    /// Runs until the future is dropped.
+    /// Applies changes of the cluster-wide settings, and reports this member's own settings and sites, until the future
+    /// is dropped.
     pub(crate) async fn run(mut self) {
         let node = self.node.clone();
         let denylist = self.denylist.clone();
@@ -160,14 +164,14 @@ impl SettingsFollower {
         }
     }
 
-    /// Makes one attempt to put a long denylist in force, and follows other changes meanwhile.
+    /// Makes one attempt to load and activate a long denylist, and keeps applying other settings changes meanwhile.
     async fn load(&mut self, load: &DenylistLoadInput) {
         let node = self.node.clone();
         let dir = self.known.data_dir.clone();
         let begun = Instant::now();
         let key = &load.key;
-        // The member's copy has no checksum, so it is used only if the list's blocks are unavailable, as they may be in
-        // a bucket.
+        // If a cached copy of the list exists, limit the wait for its blocks, which may be in an unreachable bucket.
+        // The copy has no checksum, so it is only a fallback.
         let has_unread_copy = self.known.kept.values.contains_key(key)
             && !self.lists.contains_key(key)
             && self.pending.get(key).is_some_and(|pending| pending.problem.is_none());
@@ -185,7 +189,8 @@ impl SettingsFollower {
         self.look().await;
     }
 
-    /// Follows changes until `done`. Checks once more at the end, because a later change deletes the blocks of a list.
+    /// Applies settings changes until `done` is notified. Checks once more at the end, because a newer change may have
+    /// deleted the blocks of the list being loaded.
     async fn follow_until(&mut self, done: &Notify) {
         let mut is_done = false;
         while !is_done {
@@ -200,8 +205,8 @@ impl SettingsFollower {
 
     async fn finish_load(&mut self, load: &DenylistLoadInput, loaded: Result<LongDenylist, String>, took: Duration) {
         let key = &load.key;
-        // Use a version that lacks only appended rules. Otherwise frequent appends would keep the file from ever
-        // loading.
+        // Accept the loaded version if the latest one differs only by appended rules. Otherwise frequent appends could
+        // keep the list from ever loading.
         let Some(mut pending) = self.pending.get(key).filter(|it| it.load.value.starts_with(&load.value)).cloned()
         else {
             return;
@@ -214,7 +219,8 @@ impl SettingsFollower {
             // Back off in proportion to the time taken, because an attempt may parse most of the list before it fails.
             pending.due = Instant::now() + took.saturating_mul(4).clamp(RETRY_DELAY_MIN, RETRY_DELAY_MAX);
         }
-        // The member's copy may be outdated, so the appended rules stay in force beside it.
+        // Unless the latest version was loaded, the list stays pending, and its appended rules stay in force in
+        // addition to the older copy.
         if loaded.is_ok() && is_latest {
             self.pending.remove(key);
             kept.values.remove(&interim_key(key));
@@ -227,13 +233,14 @@ impl SettingsFollower {
         }
         self.apply_settings(kept, loaded.ok().map(|list| (key.clone(), list))).await;
         if !self.lists.contains_key(key) {
-            // The member's copy is unreadable too.
+            // No version of the list is in force, because the cached copy is unreadable too. Keep the list pending.
             self.pending.insert(key.clone(), pending);
         }
     }
 
     async fn look(&mut self) {
-        // The node is stopping, or its disk fails, which is reported elsewhere. Requests wait meanwhile.
+        // Ignore the error: the node is stopping or its disk is failing, which is reported elsewhere. Requests wait
+        // until a later attempt succeeds.
         let _tried_again = Box::pin(self.try_look()).await;
     }
 
@@ -248,7 +255,8 @@ impl SettingsFollower {
         let is_current = self.is_current || self.has_caught_up().await;
         let mut found = self.watch.look()?;
         if found.changed.0 < self.known.kept.changed {
-            // Only a leader can tell that the change is really gone, as after a forced recovery.
+            // The catalog's settings are older than the cache. Trust them only after catching up with a leader: the
+            // newer change may really be gone, as after a forced recovery.
             if !self.has_caught_up().await {
                 self.admit_requests(found.applied);
                 return Ok(());
@@ -260,7 +268,7 @@ impl SettingsFollower {
             let mut problems = BTreeMap::new();
             let mut read = BTreeMap::new();
             let mut pending = BTreeMap::<String, PendingDenylist>::new();
-            // Iterate in reverse, so that a list's index comes before the list.
+            // Iterate in reverse key order, so that a denylist's block index is read before the list that needs it.
             for (name, reference) in found.all.iter().rev() {
                 let key = name.as_str().trim_start_matches(SETTINGS);
                 let text = match reference.target.record::<SettingHeadRecord>().map(|head| head.value) {
@@ -296,7 +304,8 @@ impl SettingsFollower {
                 let text = text.or_else(|| self.known.kept.values.get(key).cloned());
                 values.extend(text.map(|text| (key.to_owned(), text)));
             }
-            // A later change has removed the parts.
+            // A value may seem damaged only because a newer change has removed its chunks. In that case, start over on
+            // the next pass.
             if !problems.is_empty() && self.watch.look()?.changed != found.changed {
                 return Ok(());
             }
@@ -323,7 +332,7 @@ impl SettingsFollower {
         Ok(())
     }
 
-    /// The pending load for this version of a list; `None` if the version is already in force.
+    /// Returns the pending load for this version of a denylist, or `None` if that version is already in force.
     fn pending_for(&self, load: DenylistLoadInput) -> Option<PendingDenylist> {
         let key = &load.key;
         if [&self.lists, &self.copied, &self.known.kept.values].iter().all(|it| it.get(key) == Some(&load.placeholder))
@@ -331,8 +340,8 @@ impl SettingsFollower {
             return None;
         }
         let earlier = self.pending.get(key);
-        // A list stored in the catalog holds requests back: no command waits for it to load, and its appended rules
-        // can't be separated from the others.
+        // Decide whether requests must wait for this load. They must for a list stored inline in the catalog: no
+        // command waits for it to load, and its appended rules can't be applied separately.
         let holds_requests = !self.is_current
             || !load.value.contains(FILE_RULE)
             || earlier.is_some_and(|it| it.holds_requests)
@@ -341,13 +350,15 @@ impl SettingsFollower {
         Some(PendingDenylist { load: Arc::new(load), holds_requests, due: Instant::now(), problem })
     }
 
-    /// A member that has no version of one of the cluster's denylists serves nothing, rather than everything.
+    /// Reports the status of each setting, and lets requests proceed once the required denylists are loaded. A member
+    /// that has no version of one of the cluster's denylists serves nothing, rather than everything.
     fn admit_requests(&self, applied: LogIndex) {
         let unusable = self.unusable.borrow();
         let loading = self.pending.keys().map(|key| (key.as_str(), SettingStatus::Loading));
         let failing = unusable.iter().map(|key| (key.as_str(), SettingStatus::Unusable));
         self.watch.report(LogIndex(self.read.unwrap_or_default()), loading.chain(failing));
-        // At startup, this code runs before the cached list has been read.
+        // Require every cached denylist to be loaded, not only the failing ones: at startup, this runs before they have
+        // been read.
         let mut needed = self.known.kept.values.keys().chain(unusable.iter()).filter(|key| key.starts_with(DENYLIST));
         if !needed.all(|key| self.lists.contains_key(key)) {
             self.watch.obeyed(LogIndex::ZERO);
@@ -368,7 +379,8 @@ impl SettingsFollower {
         Ok(String::from_utf8(bytes).ok().filter(|_| is_whole))
     }
 
-    /// Sends the bytes of a value, and returns whether it has all its parts.
+    /// Streams a setting's value from the catalog to `pages`. Returns false if it is too large, or a part is missing or
+    /// damaged.
     async fn send_pages(
         &self,
         key: &str,
@@ -448,7 +460,8 @@ impl SettingsFollower {
         self.lists = lists;
         if let Err(error) = written {
             warn!(error = format!("{error:#}"), "cluster_settings_not_kept");
-            // Forget the lists, so that the next change reads and writes them again.
+            // Forget which denylists were read and copied, so that the next change reads them and tries to write them
+            // again.
             self.runs.retain(|key, _| !is_denylist(key));
             self.copied.clear();
         }
@@ -460,7 +473,8 @@ impl SettingsFollower {
         }
         let (shared, unusable) = self.known.own.under(&kept.values);
         problems.extend(unusable);
-        // A policy that the program has given its node stays until the settings change it.
+        // Set the GC and tiering policies only when their settings change, so as not to overwrite a policy that the
+        // application has set on the node.
         if shared.gc != self.in_force.gc {
             self.node.set_gc_policy(shared.gc);
         }
@@ -471,7 +485,7 @@ impl SettingsFollower {
         self.hosts.send_replace(Arc::new(shared.hosts.clone()));
         self.in_force = shared;
         for (key, problem) in &problems {
-            // A retry repeats no warning.
+            // Warn once per settings change, not on every retry.
             if before.changed != kept.changed || !self.unusable.borrow().contains(key) {
                 warn!(key, problem, "cluster_setting_unusable");
             }

@@ -10,8 +10,8 @@ use tokio::time::{Instant, sleep};
 
 use crate::cluster_settings::values::ClusterSettingError;
 
-/// Waits until the members have loaded the list. Skips a member that is down or has no quorum: it loads the list when
-/// it catches up.
+/// Waits until the members have loaded the denylist `key`. Skips a member that is down or has no quorum: it loads the
+/// list when it catches up.
 pub(super) async fn until_in_force(client: &Client, key: &str) -> Result<(), ClusterSettingError> {
     let members = client.status_all().await.into_iter().filter(|(_, status)| status.is_ok());
     let nodes: Vec<NodeId> = members.map(|(member, _)| member.node).collect();
@@ -43,5 +43,6 @@ const LOAD_TIMEOUT: Duration = Duration::from_secs(600);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// A busy member may miss a few requests in a row.
+/// How many consecutive failed status requests are tolerated before a member is skipped as down. A busy member may miss
+/// a few.
 const FAILURES_MAX: u32 = 3;

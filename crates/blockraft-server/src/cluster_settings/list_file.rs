@@ -1,24 +1,24 @@
 //! How a large denylist is stored as a file in the block store.
 //!
-//! The list's value is then one line that names the file's root, followed by the rules that were appended since. That
+//! The setting's value is then one line with the file's root CID, followed by the rules that were appended since. That
 //! line is itself a valid rule.
 //!
-//! A second value, the *index*, names the blocks of every file that may exist for the list. The index is itself a
+//! A second value, the *index*, lists the blocks of every file that may exist for the list. The index is itself a
 //! denylist, and is written before the blocks, so they are never served or announced.
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode, Multihash};
 use blockraft_files::dag::dag_cbor;
 use blockraft_files::dag::value::Value;
 
-/// The blocks of one file.
+/// The blocks in which one version of a large denylist is stored.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct DenylistBlockFile {
-    /// A DAG-CBOR array of links to the chunks, so that one pin holds them all.
+    /// The root block: a DAG-CBOR array of links to the chunks, so that one pin protects them all.
     pub(super) root: Cid,
     pub(super) chunks: Vec<Multihash>,
 }
 
-/// The text of a list in order: `before`, the chunks, and `after` on a new line.
+/// The parts of a denylist's full text, in order: `before`, the text of the `chunks` blocks, and `after` on a new line.
 pub(super) struct DenylistTextLayout<'a> {
     pub(super) before: &'a str,
     pub(super) chunks: Vec<Multihash>,
@@ -26,8 +26,8 @@ pub(super) struct DenylistTextLayout<'a> {
 }
 
 impl DenylistBlockFile {
-    /// Splits a text of at most 64 MiB. Each chunk starts with `salt`, so no other content shares a block with the
-    /// file, and nobody can guess its CIDs.
+    /// Splits a denylist of at most 64 MiB into blocks. Each chunk starts with `salt`, so no other content shares a
+    /// block with the file, and nobody can guess its CIDs.
     pub(super) fn split(text: &str, salt: [u8; SALT_BYTES]) -> (Self, Vec<Block>) {
         let salted = text.as_bytes().chunks(CHUNK_BYTES).map(|chunk| [salt.as_slice(), chunk].concat());
         let mut blocks: Vec<Block> = salted.map(|bytes| Block::hash(HashCode::Sha2_256, bytes)).collect();
@@ -45,19 +45,19 @@ impl DenylistBlockFile {
         chunk.bytes().get(SALT_BYTES..).unwrap_or_default()
     }
 
-    /// The value of a list that consists of this file.
+    /// The setting value of a denylist that consists only of this file: one line with its root CID.
     pub(super) fn value(&self) -> String {
         format!("{FILE_RULE}{}\n", self.root)
     }
 
-    /// This file's paragraph in the index.
+    /// This file's entry in the denylist's block index: one rule for each block, root first, and then a blank line.
     pub(super) fn index_entry(&self) -> String {
         let mut entry = format!("/ipfs/{}\n", self.root);
         entry.extend(self.chunks.iter().map(|chunk| format!("/ipfs/{}\n", Cid::v1(Codec::RAW, *chunk))));
         entry + "\n"
     }
 
-    /// The files in an index.
+    /// Parses a denylist's block index into the files that it lists.
     pub(super) fn all_in(index: &str) -> Vec<Self> {
         let file = |entry: &str| {
             let mut cids = entry.lines().map(|line| line.strip_prefix("/ipfs/")?.parse::<Cid>().ok());
@@ -70,7 +70,8 @@ impl DenylistBlockFile {
 }
 
 impl<'a> DenylistTextLayout<'a> {
-    /// `None` if the value names a file that the index lacks, or several files.
+    /// Splits a denylist's value around its file reference. Returns `None` if `index` lacks that file, or if the value
+    /// refers to several files.
     pub(super) fn of(value: &'a str, index: &str) -> Option<Self> {
         let Some((before, rest)) = value.split_once(FILE_RULE) else {
             return Some(Self { before: value, chunks: Vec::new(), after: "" });
@@ -82,17 +83,17 @@ impl<'a> DenylistTextLayout<'a> {
     }
 }
 
-/// The rules that follow the file in a list's value; empty if the value names no file.
+/// Returns the rules that follow the file reference in a denylist's value; empty if the value refers to no file.
 pub(super) fn appended(value: &str) -> &str {
     value.split_once(FILE_RULE).and_then(|(_, rest)| rest.split_once('\n')).map_or("", |(_, after)| after)
 }
 
-/// The key of a list's index. It sorts after the list's key.
+/// The setting key under which a denylist's block index is stored. It sorts after the list's own key.
 pub(super) fn index_key(key: &str) -> String {
     format!("{key}:blocks")
 }
 
-/// The start of the line that names a file.
+/// The prefix of the line in a denylist's value that refers to a file of blocks. The file's root CID follows.
 pub(super) const FILE_RULE: &str = "/ipns/upgrade-blockraft-to-read-these-rules.invalid/";
 
 const SALT_BYTES: usize = 16;

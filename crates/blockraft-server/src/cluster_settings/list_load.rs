@@ -13,12 +13,12 @@ use tokio::time::timeout;
 use crate::cluster_settings::cache::{LongDenylist, PLACEHOLDER};
 use crate::cluster_settings::list_file::{DenylistBlockFile, DenylistTextLayout, appended};
 
-/// The data that a member needs to read one version of a list.
+/// The data that a member needs to load one version of a long denylist.
 pub(super) struct DenylistLoadInput {
     pub(super) key: String,
-    /// The list's value in the catalog.
+    /// The denylist's value in the catalog.
     pub(super) value: String,
-    /// Stands for this version among the member's known values.
+    /// Represents this version in the member's settings cache. It contains the hash of `value`.
     pub(super) placeholder: String,
     index: String,
 }
@@ -29,8 +29,8 @@ impl DenylistLoadInput {
         Self { key: key.to_owned(), value, placeholder, index: index.to_owned() }
     }
 
-    /// The rules that apply as a list of their own until this version is loaded: the appended ones, and those that
-    /// applied `earlier`, since the new file may contain them.
+    /// Returns the rules to enforce as a separate denylist until this version is loaded: its appended rules, plus the
+    /// `earlier` interim rules, which may have moved into the new file.
     pub(super) fn interim_rules(&self, earlier: &str) -> String {
         let appended = appended(&self.value);
         let repeated: BTreeSet<&str> = appended.lines().collect();
@@ -38,7 +38,7 @@ impl DenylistLoadInput {
         lines.flat_map(|line| [line, "\n"]).collect()
     }
 
-    /// Loads the list, or returns an error message. Reading one block may take `block_time`.
+    /// Loads the denylist, or returns an error message. `block_time` is the timeout for reading one block.
     pub(super) async fn run(&self, node: &Node, data_dir: &Path, block_time: Duration) -> Result<LongDenylist, String> {
         let layout = DenylistTextLayout::of(&self.value, &self.index).ok_or(DAMAGED)?;
         let (sender, mut pages) = mpsc::channel(PAGES_MAX);
@@ -73,14 +73,14 @@ async fn send_text(
     Ok(())
 }
 
-/// The key of a list's [interim rules](DenylistLoadInput::interim_rules) among the member's known values.
+/// The key of a list's [interim rules](DenylistLoadInput::interim_rules) in the member's settings cache.
 pub(super) fn interim_key(key: &str) -> String {
     format!("{key}:appended")
 }
 
 pub(super) const DAMAGED: &str = "is damaged, or from a newer release: set it again";
 
-/// How far reading a value may be ahead of parsing it.
+/// The maximum number of pages that are buffered between reading a value and parsing it.
 pub(super) const PAGES_MAX: usize = 4;
 
 const PAGE_BYTES: usize = 1 << 20;

@@ -19,7 +19,7 @@ use crate::cluster_settings::values::{
 };
 use crate::settings::shared::{DENYLIST, EffectiveSettings, KEYS, check_key, checked, is_denylist};
 
-/// Gives a setting a value at all members. They see the old value or the whole new one.
+/// Sets a cluster-wide setting. The change is atomic: members see either the old value or the complete new one.
 ///
 /// For a large denylist, the call returns once the members that are up have loaded it.
 ///
@@ -58,7 +58,7 @@ pub async fn deny_in(client: &Client, key: &str, rules: &str) -> Result<(), Clus
     retry_overtaken(|| append_rules(client, key, rules)).await
 }
 
-/// Repeats a change that derives the new value from the stored one, while concurrent changes overtake it.
+/// Runs a read-modify-write `change`, and retries it with backoff when a concurrent change aborts it.
 async fn retry_overtaken<T, F>(change: impl Fn() -> F) -> Result<T, ClusterSettingError>
 where
     F: Future<Output = Result<T, ClusterSettingError>>,
@@ -69,7 +69,8 @@ where
             Err(ClusterSettingError::Overtaken(_)) => {}
             result => return result,
         }
-        // Each attempt aborts the one in progress, so the writers must spread out until one runs alone.
+        // Use randomized exponential backoff: each attempt aborts any other in progress, so the writers must spread out
+        // until one runs alone.
         let pause = started.elapsed().saturating_mul(2 << retry).min(RETRY_PAUSE_MAX);
         sleep(pause.mul_f64(rand::random())).await;
     }
@@ -84,7 +85,8 @@ async fn append_rules(client: &Client, key: &str, rules: &str) -> Result<(), Clu
         list.push('\n');
     }
     list.push_str(rules);
-    // The new rules are valid on their own. If they are invalid after another rule, they must contain a header.
+    // Validate the combined list. The new rules are valid on their own, so if they fail after another rule, they must
+    // contain a header.
     let with_plain_rule = list.replacen(FILE_RULE, PLAIN_RULE, 1);
     valid(key, &with_plain_rule).map_err(|error| match format!("/ipfs/bafkqaaa\n{rules}").parse::<Denylist>() {
         Ok(_) => error,
@@ -97,7 +99,8 @@ async fn append_rules(client: &Client, key: &str, rules: &str) -> Result<(), Clu
         return Box::pin(replace_list(client, key, found, &list)).await;
     }
     append_in_catalog(client, key, found, &list).await?;
-    // Denials apply at once. An exception affects the rules of a file only when the file is parsed again.
+    // Appended denials apply at once, but a `!` exception overrides rules stored in blocks only once the members have
+    // reloaded the list. Wait for that.
     if list.contains(FILE_RULE) && rules.lines().any(|line| line.trim_start().starts_with('!')) {
         Box::pin(until_in_force(client, key)).await?;
     }
@@ -111,7 +114,7 @@ async fn append_rules(client: &Client, key: &str, rules: &str) -> Result<(), Clu
 pub async fn replace_sites(client: &Client, sites: &str) -> Result<Vec<String>, ClusterSettingError> {
     let sites = valid(SITES, sites)?;
     let found = read(client, SITES).await?;
-    // A damaged value must remain replaceable.
+    // Treat a damaged old value as empty, so that it can still be replaced.
     let before = sites_of(&text(&found, SITES).unwrap_or_default());
     let after = sites_of(sites);
     write(client, SITES, found, sites).await?;
@@ -157,7 +160,7 @@ async fn remove_sites(client: &Client, removed: &VirtualHosts) -> Result<bool, C
     let (found, mut all) = sites_to_change(client).await?;
     let existed = removed.sites().any(|(normalised, _)| all.remove(normalised).is_some());
     if existed {
-        // Even an empty list is written: `unset` could drop a site that was added meanwhile.
+        // Write the list even if it is now empty, because `unset` could drop a site that was added concurrently.
         write_sites(client, found, &all).await?;
     }
     Ok(existed)
@@ -206,7 +209,7 @@ async fn has_own_sites(client: &Client) -> Result<bool, DagError> {
         .any(|(key, setting_report)| *key == SITES && setting_report.own.is_some()))
 }
 
-/// The references by normalised host name.
+/// Parses an `http_sites` value into a map from normalised host name to reference name.
 fn sites_of(value: &str) -> BTreeMap<String, String> {
     let (shared, _) = EffectiveSettings::default().under(&[(SITES.to_owned(), value.to_owned())].into());
     shared.hosts.sites().map(|(host, name)| (host.to_owned(), name.to_owned())).collect()
@@ -244,7 +247,8 @@ pub async fn is_pin_expiry_paused(client: &Client) -> Result<bool, ClusterSettin
     Ok(found.texts.is_none_or(|texts| found.claim.value.is_some() && texts.concat() != "false"))
 }
 
-/// All values of the cluster by key, each as from [`get`], except the [named denylists](super::named_denylists).
+/// Returns all cluster-wide settings by key, each as from [`get`], except the [named
+/// denylists](super::named_denylists).
 ///
 /// # Errors
 /// A request failed.

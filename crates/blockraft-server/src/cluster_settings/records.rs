@@ -20,6 +20,6 @@ pub(super) const SETTING_REPORTS_PREFIX: &str = ReservedReferenceKind::MemberSet
 /// gateway.
 pub(super) const NO_GATEWAY: &str = ReservedReferenceKind::NoGateway.prefix();
 
-/// A reference prefix, followed by the node id. The reference exists while owners have tokens, and the member needs
-/// none on loopback.
+/// A reference prefix, followed by the node id. With this reference, a member of release 0.7.0 reports that it requires
+/// no token on loopback although owners have tokens. This release only deletes it.
 pub(super) const OPEN_LOOPBACK: &str = ReservedReferenceKind::OpenLoopback.prefix();

@@ -19,10 +19,10 @@ use crate::settings::shared::{ClusterValues, DENYLIST, KEYS};
 
 pub(super) struct SettingsReporter {
     pub(super) node: Node,
-    /// The member's values that aren't the defaults.
+    /// The member's local settings that differ from the defaults.
     pub(super) own: ClusterValues,
     pub(super) denylist: ActiveDenylist,
-    /// The keys whose value in the cluster the member can't use.
+    /// The keys of the cluster-wide settings that this member can't apply.
     pub(super) unusable: watch::Receiver<BTreeSet<String>>,
     pub(super) hosts: watch::Receiver<Arc<VirtualHosts>>,
     pub(super) listeners: watch::Receiver<ListenerProblems>,
@@ -35,7 +35,8 @@ pub(crate) struct ListenerProblems {
 }
 
 impl SettingsReporter {
-    /// Updates the member's record, but writes nothing while the record is correct.
+    /// Periodically updates this member's settings report in the catalog. Writes nothing while the report is up to
+    /// date.
     pub(super) async fn run(self) {
         loop {
             if self.node.current_leader().is_some()
@@ -66,7 +67,8 @@ impl SettingsReporter {
         let expected = records.iter().find(|(other, _)| *other == name).map(|(_, record)| record.target.clone());
         let stances: Vec<SettingReport> = KEYS.iter().map(|key| self.setting_report(key)).collect();
         let others = records.iter().filter(|(other, _)| *other != name);
-        // A single node can't differ from others, but adding a site must not override the node's own sites.
+        // A single node has no peers to differ from, so it needs no report, unless it has local `http_sites`: adding a
+        // cluster-wide site must not override those.
         let is_reported = members.len() > 1 || self.own.contains_key("http_sites");
         let is_needed =
             stances.iter().any(|setting_report| setting_report.fails || setting_report.own.is_some() && is_reported)
@@ -91,7 +93,8 @@ impl SettingsReporter {
         let ListenerProblems { lacks_gateway } = *self.listeners.borrow();
         let has_sites = self.hosts.borrow().sites().next().is_some();
         self.mark(NO_GATEWAY, lacks_gateway && has_sites).await?;
-        // Release 0.7.0 may have left this mark, and its `status` warns of it.
+        // Clear the open-loopback marker, which release 0.7.0 may have left, and which makes that release's `status`
+        // warn.
         self.mark(OPEN_LOOPBACK, false).await
     }
 
@@ -109,7 +112,7 @@ impl SettingsReporter {
         Ok(())
     }
 
-    /// Creates or deletes the member's reference under `prefix`.
+    /// Creates this member's marker reference under `prefix` if `is_needed`, and deletes it otherwise.
     async fn mark(&self, prefix: &str, is_needed: bool) -> Result<(), anyhow::Error> {
         let node = &self.node;
         let name = Label::new(format!("{prefix}{}", node.status().node().0))?;

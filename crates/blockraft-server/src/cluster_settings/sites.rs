@@ -1,4 +1,5 @@
-//! Records a member's sites in the cluster, so that their references keep their content pinned.
+//! Records in the catalog which references a member serves as websites (`http_sites`), so that those references keep
+//! their content pinned.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -11,7 +12,7 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 use tracing::debug;
 
-/// Runs until the sender of `hosts` is dropped.
+/// Records this member's sites periodically and whenever `hosts` changes, until the sender of `hosts` is dropped.
 pub(super) async fn keep_sites(node: Node, mut hosts: watch::Receiver<Arc<VirtualHosts>>) {
     loop {
         let sites: BTreeSet<Label> =

@@ -1,4 +1,4 @@
-//! Reads and writes the values that the catalog holds, through a client.
+//! Reads and writes the stored values of cluster-wide settings, through a client.
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::settings_records::{PART_BYTES, VALUE_BYTES_MAX};
@@ -14,7 +14,7 @@ pub enum ClusterSettingError {
     /// The key or the value is invalid. Nothing was changed.
     #[error("{0}")]
     Invalid(String),
-    /// Another change of this key came in between.
+    /// A concurrent change of the same setting came first.
     #[error("a concurrent change of {0} came first: check the value, and try again")]
     Overtaken(String),
     /// The stored value of this key can't be read.
@@ -25,12 +25,12 @@ pub enum ClusterSettingError {
         "a block of the cluster's {key} is unavailable: {problem}; check `blockraft status`, and try again. Appending up to 32 KiB of rules needs no block"
     )]
     Block {
-        /// The list's key.
+        /// The setting key of the denylist.
         key: String,
-        /// The cause.
+        /// Why the block couldn't be stored or read.
         problem: String,
     },
-    /// A request failed.
+    /// A request to the cluster failed.
     #[error(transparent)]
     Cluster(#[from] DagError),
     /// A large denylist was stored, but some members haven't loaded it. They keep trying.
@@ -39,7 +39,7 @@ pub enum ClusterSettingError {
         `cluster_setting_unusable` in the log"
     )]
     NotInForce {
-        /// The list's key.
+        /// The setting key of the denylist.
         key: String,
         /// The members that haven't loaded the list, with the reasons.
         problem: String,
@@ -54,7 +54,7 @@ pub(super) async fn read(client: &Client, key: &str) -> Result<SettingValue, Clu
     settings_store::read(&SettingReferences(client, Consistency::Linearizable), key).await.map_err(failed)
 }
 
-/// Writes a value. Fails if the key has changed since it was `found`.
+/// Writes a setting's value. Fails if the stored value is no longer `found`.
 pub(super) async fn write(
     client: &Client,
     key: &str,
@@ -105,7 +105,7 @@ impl SettingsStore for SettingReferences<'_> {
     }
 }
 
-/// Lists the references with a prefix, up to a limit.
+/// Lists the references whose names start with `prefix`, stopping at about `LISTED_MAX`.
 pub(super) async fn listed(
     client: &Client,
     prefix: &str,
@@ -114,7 +114,8 @@ pub(super) async fn listed(
     listed_skipping(client, prefix, &[], consistency).await
 }
 
-/// Lists the references with a prefix, but reads at most one page of the names that begin with each of `unwanted`.
+/// Lists the references whose names start with `prefix`. When a page ends among the names with one of the `unwanted`
+/// prefixes, skips the rest of those names.
 async fn listed_skipping(
     client: &Client,
     prefix: &str,
@@ -136,5 +137,6 @@ async fn listed_skipping(
     }
 }
 
-/// The listing limit: enough for the parts of several values of the maximum size.
+/// The number of references at which a listing stops: enough for the parts of several setting values of the maximum
+/// size.
 const LISTED_MAX: usize = 4 * VALUE_BYTES_MAX / PART_BYTES;

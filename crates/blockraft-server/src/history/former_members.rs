@@ -9,7 +9,8 @@ use blockraft_types::Membership;
 use crate::address_file::{self, MemberAddresses};
 use crate::data_dir::{DataDir, DataDirError};
 
-/// Adds the other members of `before`, the configuration that a forced recovery has replaced.
+/// Adds to the file the addresses of the other members of `before`, the configuration that a forced recovery has
+/// replaced.
 pub(crate) fn record(directory: &DataDir, before: &Membership) -> Result<(), DataDirError> {
     let mut former = read(directory.path());
     former.extend(address_file::of_members(directory.path(), &directory.identity, before));
@@ -17,7 +18,8 @@ pub(crate) fn record(directory: &DataDir, before: &Membership) -> Result<(), Dat
     address_file::write_file(directory.path().join(FILE), &former)
 }
 
-/// The recorded addresses. A damaged file counts as empty, since the member list usually has them too.
+/// Reads the former members' addresses. A damaged file is treated as empty, since the member list usually has the
+/// addresses too.
 pub(crate) fn read(data_dir: &Path) -> MemberAddresses {
     address_file::read_file(data_dir.join(FILE)).unwrap_or_default()
 }

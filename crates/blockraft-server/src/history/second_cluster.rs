@@ -48,16 +48,19 @@ impl IdentityPolicy for PeerIdRecordingPolicy {
     }
 }
 
-/// Fences `node` once a peer has an id that this cluster has never assigned. Returns when the members change.
+/// Fences `node` if a peer connects with a node id that this cluster has never assigned. Stops watching once the
+/// membership changes.
 ///
-/// A node gets its id from a committed configuration, so such a peer belongs to another history. While this cluster still
-/// has its `first` members, the other history is the longer one. After a forced recovery it might be an abandoned one.
+/// Node ids come from committed configurations, so such a peer belongs to another cluster with the same id. While this
+/// cluster still has its `first` members, the other cluster has the longer history. After a forced recovery, the other
+/// one might instead be abandoned.
 pub(crate) async fn guard(node: Node, first: Membership, mut highest_peer: watch::Receiver<NodeId>) {
     let has_changed = |in_force: &ActiveMembership| differs(&first, &in_force.membership);
     let mut memberships = node.memberships();
     let unknown_peer = async {
         let peer = highest_peer.wait_for(|peer| *peer >= first.next_id()).await.map(|peer| *peer).ok()?;
-        // This node may only be lagging, so catch up first.
+        // Catch up with a linearizable read first: the peer's id may be in a configuration that this node hasn't
+        // received yet.
         while node.count(Consistency::Linearizable).await.is_err() {
             sleep(RETRY_INTERVAL).await;
         }
@@ -76,14 +79,15 @@ pub(crate) async fn guard(node: Node, first: Membership, mut highest_peer: watch
     }
 }
 
-/// A cluster that has grown and shrunk again has its first members, but has assigned further ids.
+/// Whether the membership has changed since `first`. Also compares the next node id, because a cluster that has grown
+/// and shrunk again has the same members.
 fn differs(first: &Membership, current: &Membership) -> bool {
     !current.members().eq(first.members()) || current.next_id() != first.next_id()
 }
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
-/// How long a configuration that a read has waited for may take to reach the node's watchers.
+/// How long to wait, after a linearizable read, for a new configuration to show up in the node's membership channel.
 const PUBLICATION_TIMEOUT: Duration = Duration::from_millis(250);
 
 #[cfg(test)]

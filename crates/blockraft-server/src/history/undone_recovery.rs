@@ -1,7 +1,9 @@
-//! Fences the nodes of a forced recovery once the operator has undone it at the removed members.
+//! Fences the nodes of a force-recovered cluster once the operator has undone the recovery on the members that it
+//! removed.
 //!
-//! A recovered node refuses the removed members as peers, so it asks for their reports as a native client. That changes
-//! nothing there. Members that were added after the recovery learn the result from the recovered node's report.
+//! A recovered node refuses the removed members as peers, so it requests their status reports as a native client, which
+//! changes nothing on them. Members that were added after the recovery learn the result from the recovered node's
+//! report.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -28,13 +30,14 @@ use crate::data_dir::NodeFile;
 use crate::history::former_members;
 use crate::{address_file, stored_fence};
 
-/// A running node, and the files with which it reaches its former members.
+/// Detects that the forced recovery which created this node's cluster has been undone, by asking the former members.
 pub(crate) struct UndoneRecoveryDetector {
     pub(crate) node: Node,
     pub(crate) files: ConnectionFiles,
 }
 
-/// The sources of addresses and credentials. They are read for each round, since certificates get renewed.
+/// Where to find the addresses and credentials for contacting former members. The files are reread for each check,
+/// since certificates get renewed.
 #[derive(Clone)]
 pub(crate) struct ConnectionFiles {
     pub(crate) data_dir: PathBuf,
@@ -44,7 +47,8 @@ pub(crate) struct ConnectionFiles {
 }
 
 impl UndoneRecoveryDetector {
-    /// Asks the members that this node's own recovery has removed. Call this before the node serves clients.
+    /// Asks the members that this node's forced recovery removed whether it has been undone, and fences the node if so.
+    /// Call this before the node serves clients.
     pub(crate) async fn check_at_start(&self) {
         if self.may_be_undone() {
             let addresses = |files: &ConnectionFiles| former_members::read(&files.data_dir).into_values().collect();
@@ -53,7 +57,8 @@ impl UndoneRecoveryDetector {
         }
     }
 
-    /// Asks the former members while any of them dials this node, and the current ones now and then. Never returns.
+    /// Keeps checking whether the recovery has been undone: asks the former members while any of them dials this node,
+    /// and the current members periodically. Never returns.
     pub(crate) async fn run(self) {
         let mut members_asked = Instant::now();
         loop {
@@ -69,7 +74,8 @@ impl UndoneRecoveryDetector {
         }
     }
 
-    /// Only a forced recovery reaches such a term.
+    /// Whether the node isn't fenced yet, and its term shows a past forced recovery. Nothing else reaches a term of
+    /// `TERMS_AHEAD`.
     fn may_be_undone(&self) -> bool {
         self.node.superseded_by().is_none() && self.node.status().term().0 >= TERMS_AHEAD
     }
@@ -81,7 +87,8 @@ impl UndoneRecoveryDetector {
         }
     }
 
-    /// The first node at one of the `addresses` that has undone the recovery that created this cluster.
+    /// Asks the nodes at `addresses`, and returns the first to report that the forced recovery which created this
+    /// cluster has been undone.
     async fn ask_former_members(&self, addresses: fn(&ConnectionFiles) -> Vec<PeerAddress>) -> Option<NodeId> {
         let files = self.files.clone();
         let membership = self.node.memberships().borrow().membership.clone();
@@ -128,8 +135,8 @@ fn supersedes(former: &MemberReport, own: &MemberReport) -> bool {
 }
 
 impl ConnectionFiles {
-    /// The addresses at which former members may run. The recovery's record is missing if an older release or another
-    /// member ran the recovery.
+    /// The addresses at which former members may run. Includes the initial and the listed members, because
+    /// `former-members.toml` is missing if an older release or another member ran the recovery.
     fn known_addresses(&self) -> Vec<PeerAddress> {
         let first = address_file::of_members(&self.data_dir, &self.identity, &self.identity.genesis());
         let listed = MemberVolume::listed_around(&self.data_dir).unwrap_or_default();
@@ -147,7 +154,7 @@ impl ConnectionFiles {
     }
 }
 
-/// How long lost hosts may delay the start of a recovered node.
+/// The maximum time for which unreachable former members can delay the start of a recovered node.
 const START_TIMEOUT: Duration = Duration::from_secs(2);
 
 const REPORT_TIMEOUT: Duration = Duration::from_secs(4);

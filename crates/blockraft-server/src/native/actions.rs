@@ -1,6 +1,8 @@
-//! The name and the object of each native request, and whether the request is audited.
+//! Describes each native client request for the audit and request logs: its action name, its target, and whether it is
+//! audited.
 
-// The wire's enums can grow, so each match needs a `_`. The lint reports every variant that reaches one.
+// The protocol's enums are non-exhaustive, so each match needs a `_` arm. This lint reports any known variant that
+// falls into one.
 #![warn(clippy::wildcard_enum_match_arm)]
 
 use blockraft_blocks::{Cid, Multihash};
@@ -15,7 +17,7 @@ use blockraft_protocol::client::{
 };
 use blockraft_types::{MembershipChange, NodeId};
 
-/// A request as the logs describe it.
+/// How a request appears in the logs: its action name, whether it is audited, and its target.
 pub(crate) struct LoggedAction<'a>(pub(crate) &'static str, pub(crate) AuditPolicy, pub(crate) ActionTarget<'a>);
 
 /// Whether a request gets a line in the audit log.
@@ -28,13 +30,13 @@ pub(crate) enum AuditPolicy {
     UnlessIdle,
 }
 
-/// The target of a request. Pins may have a name.
+/// What a request acts on, as shown in the logs. The pin variants have the root CID and the pin's name, if any.
 pub(crate) enum ActionTarget<'a> {
     None,
     Blocks(&'a [Multihash]),
     Uploads(&'a [UnverifiedBlock]),
     Pin(&'a Cid, Option<&'a str>),
-    /// The pins of one owner. The last field is the owner's name.
+    /// A pin of one owner: the root CID, the pin's name, and the owner's name.
     OwnedPin(&'a Cid, Option<&'a str>, &'a str),
     Rights(&'a str, &'a OwnerUpdate),
     Name(&'a str),
@@ -45,7 +47,7 @@ pub(crate) enum ActionTarget<'a> {
     Reference(&'a ReferenceChange),
     Members(&'a MembershipChange),
     MembersAcceptingDataLoss(&'a MembershipChange),
-    /// The requested leader, if any.
+    /// The node to which leadership should be transferred, if one is given.
     Leader(Option<NodeId>),
     Scope(&'a CatalogAuditScope),
 }
@@ -116,7 +118,7 @@ pub(crate) fn dag(operation: &DagOperation) -> LoggedAction<'_> {
         DagOperation::RequireDenylistsVersion => plain("status"),
         DagOperation::Imports => plain("import/ls"),
         DagOperation::KeepImport { .. } => plain("import/keep"),
-        // The audit log tells the operator which client needs an upgrade.
+        // Audit retired operations, so that the operator can see which client needs an upgrade.
         DagOperation::RetiredOpenImport
         | DagOperation::RetiredEndImport(_)
         | DagOperation::RetiredPin(..)

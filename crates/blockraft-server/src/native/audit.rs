@@ -14,7 +14,7 @@ use bytes::Bytes;
 use crate::native::actions::{ActionTarget, AuditPolicy, LoggedAction};
 use crate::native::references::OWN_NAMES;
 
-/// The records of a request in flight.
+/// The pending audit log and request log entries of a request in flight.
 pub(crate) struct RequestLogRecords {
     pub(crate) audit: RequestRecord,
     request: RequestRecord,
@@ -22,7 +22,7 @@ pub(crate) struct RequestLogRecords {
 }
 
 impl RequestLogRecords {
-    /// Starts the records of a request; `None` if no log records it.
+    /// Begins the log entries for a request. Returns `None` if neither log records it.
     pub(crate) fn begin(client: &ClientName, request: Option<&AnyRequest>) -> Option<Self> {
         let LoggedAction(name, audited, object) = request.map_or(LoggedAction::MALFORMED, LoggedAction::of);
         let begin = |log| {
@@ -36,7 +36,7 @@ impl RequestLogRecords {
         (audit.is_on() || request.is_on()).then_some(Self { audit, request, audited })
     }
 
-    /// Completes the records, with the outcome from the response frame.
+    /// Finishes the log entries, with the outcome decoded from the response frame.
     pub(crate) fn end(self, head: &Bytes, tail: &Bytes) {
         let outcome = if let Ok(response) = Response::decode_parts(head.clone(), tail.clone()) {
             match response {
@@ -68,7 +68,8 @@ impl RequestLogRecords {
                 _ => DONE.to_owned(),
             }
         } else {
-            // A mistyped address may hold keys, and a failure may quote the address.
+            // Log neither the requested bucket address nor the error text, which may quote it: a mistyped address may
+            // contain access keys.
             match BucketResult::decode_parts(head.clone(), tail.clone()) {
                 Ok(BucketResult::Status(status)) => {
                     self.audit.about(|| [&status.folder]);
@@ -187,7 +188,8 @@ fn texts(object: &ActionTarget<'_>) -> Vec<String> {
         }
         ActionTarget::Name(name) => vec![name.to_owned()],
         ActionTarget::Names(names) => names.map(str::to_owned).into(),
-        // The targets of these references are records, such as the hash of a token.
+        // For blockraft's reserved references, log only the name: their targets are internal records, such as the hash
+        // of a token.
         ActionTarget::Reference(change) if change.name.starts_with(OWN_NAMES) => vec![change.name.clone()],
         ActionTarget::Reference(change) => {
             let text = |cid: Option<&Cid>| cid.map(Cid::to_string).unwrap_or_default();

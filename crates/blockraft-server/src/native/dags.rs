@@ -17,12 +17,12 @@ use crate::native::pinning::{self, DagOperationOutcome, write_failure_response};
 use crate::native::references;
 use crate::native::served_node::ServedNode;
 
-/// Performs a request.
+/// Executes a client's DAG request, and returns the response.
 pub(crate) async fn perform(served: &ServedNode, client: &ClientName, request: DagRequest) -> DagResponse {
     let DagRequest { position, operation } = request;
     let done = match operation {
-        // Only this response has a text that old clients print. After `Malformed`, `add` of release 0.1.0 would
-        // continue without a pin.
+        // Refuse retired operations with `PinRefused`, the only response whose text old clients print. After
+        // `Malformed`, `add` of release 0.1.0 would continue without a pin.
         _ if operation.is_retired() => Ok((position, DagResult::PinRefused { reason: UPGRADE_CLIENT.to_owned() })),
         _ if needs_administrator(&operation) && client.as_str() != ADMINISTRATOR => {
             Err(Refusal::GiveUp { reason: GiveUpReason::Forbidden })
@@ -48,7 +48,7 @@ pub(crate) async fn perform(served: &ServedNode, client: &ClientName, request: D
         DagOperation::OwnerGarbage(names) => owners::garbage(served, &names).await,
         DagOperation::Owners { after } => owners::list(served, after.as_deref()).await,
         DagOperation::RequireDenylistsVersion => references::require_denylists_version(served).await,
-        // Operations of later releases.
+        // Reject operations that only newer releases know.
         _ => Err(Refusal::GiveUp { reason: GiveUpReason::Malformed }),
     };
     match done {
@@ -113,7 +113,8 @@ async fn collect(served: &ServedNode, after: Option<Multihash>, limit: u32, purp
         GcRunMode::Preview => served.node.collectable(after, limit).await.map_err(GcPageError::Read),
         GcRunMode::Remove => served.node.collect(after, limit).await,
     };
-    // The client mustn't see the blocks again at another node.
+    // Return a log position from after the GC run, so that the client's next read doesn't find the removed blocks on
+    // another node.
     let now = served.node.count(NodeConsistency::Linearizable).await;
     let at = now.map_err(|error| unread(served, &error))?.position;
     match collected {
@@ -124,7 +125,7 @@ async fn collect(served: &ServedNode, after: Option<Multihash>, limit: u32, purp
 
 fn uncollected(served: &ServedNode, error: &GcPageError) -> DagOperationOutcome {
     match error {
-        // The protocol has one response for all three.
+        // The protocol reports all three reasons for a paused GC as `HeldByImport`.
         GcPageError::Held | GcPageError::Pinning | GcPageError::Suspect => {
             Ok((served.node.status().last_applied(), DagResult::HeldByImport))
         }
@@ -159,7 +160,8 @@ fn import_opened(served: &ServedNode, opened: Result<ImportId, ImportError>) -> 
     match opened {
         Ok(import) => {
             let at = served.node.status().last_applied();
-            // The replica here may not have applied the command yet.
+            // Report at least the log index that opened the import, since this node may not have applied that entry
+            // yet.
             let at = Position { index: at.index.max(import.opened), ..at };
             Ok((at, DagResult::ImportOpened { import }))
         }
@@ -184,9 +186,9 @@ fn import_refused(served: &ServedNode, error: &ImportError) -> DagOperationOutco
     }
 }
 
-/// The reason for refusing a retired request.
+/// The error text for a request type that this release no longer supports.
 const UPGRADE_CLIENT: &str =
     "the node no longer supports this request: upgrade this client and all members, and try again";
 
-/// The number of rows that one GC request examines.
+/// The maximum number of catalog records that one GC sweep request examines.
 const SWEEP_PAGE: usize = 1_000;

@@ -1,4 +1,4 @@
-//! Requests of backups.
+//! Handles the native requests with which a backup reads the catalog dump and its blocks.
 
 use blockraft_protocol::client::{DUMP_BYTES_MAX, DumpOperation, GiveUpReason, Refusal, Response, RetryLaterReason};
 use blockraft_transport_quic::ClientName;

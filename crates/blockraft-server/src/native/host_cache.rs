@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use tokio::net::lookup_host;
 use tokio::time::{Instant, timeout};
 
-/// Results of lookups, remembered for a few seconds, and longer if the next lookup fails.
+/// A cache of DNS lookups. A result is reused for a few seconds, and for longer if the next lookup fails.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct HostLookupCache(Arc<Mutex<BTreeMap<String, CachedLookup>>>);
 
@@ -21,7 +21,7 @@ struct CachedLookup {
 }
 
 impl HostLookupCache {
-    /// The IP address and port behind `address`, a host and a port. Waits a bounded time.
+    /// Resolves a `host:port` address, waiting at most `LOOKUP_TIME_MAX`.
     pub(crate) async fn look_up(&self, address: &str) -> Option<SocketAddr> {
         self.look_up_with(address, |name| async { Ok(lookup_host(name).await?.next()) }).await
     }
@@ -37,16 +37,16 @@ impl HostLookupCache {
         if let Some(CachedLookup { found, .. }) = known.filter(|known| known.at.elapsed() < FRESH_FOR) {
             return found;
         }
-        // Concurrent callers get the last result, so a hanging resolver holds one thread for a name, and not one for
-        // every call.
+        // Mark the old result as fresh before resolving, so that concurrent callers use it. A hanging resolver then
+        // blocks one thread per host name, not one per call.
         let last = known.and_then(|known| known.found);
         self.remember(address, last);
         let (names, address, resolving) = (self.clone(), address.to_owned(), resolve(address.to_owned()));
-        // A slow lookup continues in the background, and serves later callers.
+        // Spawn the lookup, so that a slow one continues after the timeout and fills the cache for later callers.
         let lookup = tokio::spawn(async move { resolving.await.inspect(|found| names.remember(&address, *found)) });
         match timeout(LOOKUP_TIME_MAX, lookup).await {
             Ok(Ok(Ok(found))) => found,
-            // A failed lookup keeps the last address.
+            // If the lookup fails or times out, fall back to the last known address.
             Ok(Ok(Err(_)) | Err(_)) | Err(_) => last,
         }
     }
@@ -61,10 +61,10 @@ impl HostLookupCache {
 /// How long a result is used without another lookup.
 const FRESH_FOR: Duration = Duration::from_secs(5);
 
-/// How long an unused name is remembered.
+/// How long an unused host name stays in the cache.
 const KEPT_FOR: Duration = Duration::from_secs(60);
 
-/// Short, because a client is waiting for the response.
+/// The maximum wait for a DNS lookup. It is short because a client is waiting for the response.
 const LOOKUP_TIME_MAX: Duration = Duration::from_millis(500);
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Requests that change pins in place, or the versions that references keep.
+//! Handles requests that edit existing pins, and requests about how many old versions a reference keeps pinned.
 
 use blockraft_blocks::Cid;
 use blockraft_node::PinError;

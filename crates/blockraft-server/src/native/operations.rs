@@ -1,4 +1,4 @@
-//! The operations of the protocol: calls the node, and converts its results to the wire format.
+//! Executes the native protocol's basic operations on the node, and converts the results to the wire format.
 
 use blockraft_blocks::limits::BlockTooLarge;
 use blockraft_blocks::{Block, BlockLimits, Multihash};
@@ -23,9 +23,9 @@ use crate::native::response_budget::ResponseMemoryReservation;
 use crate::native::served_node::ServedNode;
 use crate::native::status;
 
-/// Performs a request.
+/// Executes a client's request, and returns the response.
 ///
-/// The blocks of the response count against `share` for as long as it is kept.
+/// Memory for the response's blocks is reserved in `share`, and stays reserved until `share` is dropped.
 pub(crate) async fn perform(
     served: &ServedNode,
     client: &ClientName,
@@ -86,9 +86,9 @@ async fn put(served: &ServedNode, request_id: Option<RequestId>, blocks: Vec<Unv
     Ok((position, OperationResult::Put { outcomes: outcomes.into_iter().map(told).collect() }))
 }
 
-/// Puts blocks named without their bytes: the response confirms their presence, or names a missing block. A block
-/// counts as present only with a good copy here, since the client then discards its bytes. The client doesn't wait for
-/// a repair.
+/// Handles a put that has only multihashes and no block data: the response confirms that all blocks are present, or
+/// identifies a missing one. A block counts as present only if this node has an intact copy, since the client then
+/// discards its bytes. The call doesn't wait for a repair.
 async fn put_names(
     served: &ServedNode,
     share: &mut ResponseMemoryReservation,
@@ -98,7 +98,7 @@ async fn put_names(
         let number = u32::try_from(index).unwrap_or(u32::MAX);
         Refusal::GiveUp { reason: GiveUpReason::HashMismatch { number } }
     };
-    // The copies are read while the read index is in progress.
+    // Check the local copies concurrently with the read index round trip.
     let batch = served.node.batch(multihashes.clone(), NodeConsistency::Linearizable);
     let are_intact = served.node.has_intact_copies(&multihashes).map(Ok);
     let (batch, are_intact) = try_join(batch, are_intact).await.map_err(|error| unread(served, &error))?;
@@ -135,7 +135,8 @@ fn members_changed(served: &ServedNode, changed: Result<MemberChangeOutcome, Mem
         Err(MembersError::NotYet { reason: MemberChangeBlocker::NoLeader, .. }) => {
             return Err(elsewhere(served, RetryElsewhereReason::NoLeader));
         }
-        // Clients of every release can decode this refusal. The client finds the reason in the members' reports.
+        // Use `Forbidden`, which clients of every release can decode. The client finds the actual reason in the
+        // members' status reports.
         Err(MembersError::LastCopy { .. }) => return Err(Refusal::GiveUp { reason: GiveUpReason::Forbidden }),
         Err(MembersError::Stopping) => return Err(elsewhere(served, RetryElsewhereReason::Stopping)),
         Err(_) => ChangeMembersOutcome::NotYet { refusal: None },
@@ -172,7 +173,7 @@ async fn get(
     let lengths: Vec<_> = batch.lengths().map(|length| length.map_or(0, |length| length as usize)).collect();
     let mut budget = fitting_bytes(&lengths);
     if served.node.memory_budget().spare() < budget {
-        // The client asks again for the blocks that are left out.
+        // Memory is short, so shrink the response. The client requests the omitted blocks again.
         budget = lengths.iter().copied().find(|length| *length > 0).unwrap_or(0).max(budget.min(SHORT_RESPONSE_BYTES));
     }
     let overloaded = Refusal::RetryLater { reason: RetryLaterReason::Overloaded };
@@ -192,7 +193,7 @@ async fn get(
     Ok((position, OperationResult::Get { blocks: read.into_iter().zip(present).map(found).collect() }))
 }
 
-/// The bytes of small blocks in a response when memory is short.
+/// The maximum total size of the blocks in a get response when memory is short, unless the first block alone is larger.
 const SHORT_RESPONSE_BYTES: usize = 256 << 10;
 
 /// The total size of the leading blocks that fit into one response. At least the first block is counted.
@@ -248,7 +249,7 @@ async fn list(
     Ok((position, OperationResult::List { blocks, next }))
 }
 
-/// How many of the leading blocks fit into the header of a response.
+/// Counts how many entries from the start of a block listing fit into a response header.
 fn fitting(blocks: &[ListedBlock]) -> usize {
     let mut bytes = 0;
     let fits = |block: &&ListedBlock| {
@@ -258,7 +259,7 @@ fn fitting(blocks: &[ListedBlock]) -> usize {
     blocks.iter().take_while(fits).count()
 }
 
-/// Refuses the whole request, before any write, if a block exceeds the limit.
+/// Refuses the whole request, before any write, if a block exceeds the block size limit.
 fn check_lengths(limits: BlockLimits, blocks: &[UnverifiedBlock]) -> Result<(), Refusal> {
     for (number, block) in blocks.iter().enumerate() {
         if let Err(BlockTooLarge { bytes, bytes_max }) = limits.check(block.bytes.len() as u64) {
@@ -270,7 +271,7 @@ fn check_lengths(limits: BlockLimits, blocks: &[UnverifiedBlock]) -> Result<(), 
     Ok(())
 }
 
-/// Hashes the received blocks.
+/// Verifies the received blocks against their multihashes. One mismatch refuses the whole request.
 async fn verified(served: &ServedNode, blocks: Vec<UnverifiedBlock>) -> Result<Vec<Block>, Refusal> {
     let said = blocks.into_iter().map(|UnverifiedBlock { multihash, bytes }| (multihash, bytes)).collect();
     // If no result arrives, the runtime is shutting down, and nothing was done.
@@ -280,7 +281,7 @@ async fn verified(served: &ServedNode, blocks: Vec<UnverifiedBlock>) -> Result<V
     (0..).zip(verified).map(|(number, verified)| verified.map_err(|_| false_name(number))).collect()
 }
 
-/// The outcomes of all writes, in the type of their command, or a refusal of the whole request.
+/// Converts the results of a batch of writes to outcomes of type `O`. If any write failed, refuses the whole request.
 fn written<O>(served: &ServedNode, results: Vec<Result<Written, WriteError>>) -> Result<(Position, Vec<O>), Refusal>
 where
     O: TryFrom<Outcome, Error = MismatchedCommandOutcome>,
@@ -299,7 +300,8 @@ where
                 seen = later(seen, position);
                 outcomes.push(outcome);
             }
-            // "Nothing was done" would not be true of every block.
+            // Another write of the batch was or may have been applied, so the refusal must not claim that nothing was
+            // done.
             Err(_) if any_open => return Err(Refusal::OutcomeUnknown),
             Err(error) => return Err(unwritten(served, &error)),
         }
@@ -317,7 +319,7 @@ pub(crate) fn unwritten(served: &ServedNode, error: &WriteError) -> Refusal {
             NotProposedReason::StoreFailed | NotProposedReason::Replaced | NotProposedReason::Superseded => {
                 elsewhere(served, RetryElsewhereReason::Stopping)
             }
-            // Obstacles added by later releases of the node.
+            // Treat any other reason, including those added to the node later, as a temporary overload.
             _ => Refusal::RetryLater { reason: RetryLaterReason::Overloaded },
         },
         WriteError::Stopping => elsewhere(served, RetryElsewhereReason::Stopping),
@@ -364,16 +366,17 @@ fn later(one: Position, other: Position) -> Position {
     if one.index < other.index { other } else { one }
 }
 
-/// The client that may change the members; `init` creates a client of this name.
+/// The name of the client that may make administrative requests, such as membership changes. `init` creates this
+/// client.
 pub(crate) const ADMINISTRATOR: &str = "admin";
 
-/// Limit for the bytes of blocks in a response, unless the first block alone is longer. The client asks again for the
-/// rest.
+/// The maximum total size of the blocks in a response, unless the first block alone is larger. The client requests the
+/// rest again.
 const RESPONSE_BYTES_MAX: usize = 8 << 20;
 
-/// Limit for the bytes of names and numbers in a page of a listing. The header of a response has at most 64 KiB, and
-/// some of it surrounds the page.
+/// The maximum encoded size of the entries in one page of a block listing. It leaves some of the 64 KiB response header
+/// for the other fields.
 const LISTED_BYTES_MAX: usize = 60 << 10;
 
-/// Limit for the bytes of two encoded numbers: the lengths of a name and of its block.
+/// The maximum encoded size of the two lengths in a listing entry: that of the multihash, and that of the block.
 const LISTED_NUMBERS_BYTES_MAX: usize = 6;

@@ -11,7 +11,7 @@ use crate::native::operations::unread;
 use crate::native::pinning::{DagOperationOutcome, added, refused, write_failure_response};
 use crate::native::served_node::ServedNode;
 
-/// The pins of an owner, or all pins.
+/// Returns the pin set of `owner`, or the set of all pins for `None`.
 pub(crate) fn pin_set(served: &ServedNode, owner: Option<&str>) -> Result<PinSet, PinError> {
     Ok(owner.map(parse).transpose()?.into_iter().fold(served.node.pin_set(), PinSet::of_owner))
 }
@@ -34,7 +34,7 @@ pub(crate) async fn add_pin(
     }
 }
 
-/// Refuses a pin that doesn't fit in the quota of `owner`, and gives the usage.
+/// Builds the refusal for a pin that exceeds the quota of `owner`, including the owner's current usage.
 pub(crate) async fn over_quota(
     served: &ServedNode,
     owner: Option<&str>,
@@ -118,7 +118,7 @@ pub(crate) async fn list(served: &ServedNode, after: Option<&str>) -> DagOperati
 }
 
 pub(crate) async fn garbage(served: &ServedNode, names: &[String]) -> DagOperationOutcome {
-    // Brings this node's replica up to date.
+    // Do a linearizable read first, so that the local reads below are up to date.
     let page = served.node.owners(None, 1, Consistency::Linearizable).await;
     let position = page.map_err(|error| unread(served, &error))?.position;
     let mut bytes = Vec::new();
@@ -154,5 +154,6 @@ fn unchanged(served: &ServedNode, error: OwnerError) -> DagOperationOutcome {
     }
 }
 
-/// The bytes of references after which a page ends, so that the response fits into the header of a frame.
+/// A page of owners ends once their reference names exceed this many bytes, so that the response fits into a frame
+/// header.
 const PAGE_BYTES: usize = 4 << 10;

@@ -1,4 +1,5 @@
-//! Listings of pins. The protocol sends roots without their CID version, and identity CIDs as their placeholders.
+//! Handles requests that list pins. The protocol sends a pin's root without its CID version, and an identity CID as the
+//! placeholder that the catalog stores for it.
 
 use std::collections::BTreeSet;
 
@@ -24,7 +25,7 @@ pub(crate) async fn search(served: &ServedNode, search: &PinSearch, owner: Optio
     Ok((page.position, DagResult::PinRows(page.value)))
 }
 
-/// A page of the pins that have a name or lack blocks.
+/// Returns a page of the pins that are named, incomplete or damaged.
 pub(crate) async fn named(served: &ServedNode, after: Option<PinId>, seen: Position) -> DagOperationOutcome {
     let set = served.node.pin_set();
     let unread = |error| unread(served, &error);
@@ -63,8 +64,8 @@ pub(crate) async fn cover(served: &ServedNode, multihash: Multihash, after: Opti
     Ok((page.position, DagResult::Cover { pins, untraced, next: next.map(told_id) }))
 }
 
-/// A page of the complete pins without a name. Most blocks with recorded links have no pin, so the search looks at many
-/// blocks.
+/// Returns a page of the unnamed, complete pins. It may scan many catalog pages, because most blocks with recorded
+/// links aren't the root of a pin.
 pub(crate) async fn plain(served: &ServedNode, mut after: Option<Multihash>, seen: Position) -> DagOperationOutcome {
     let consistency = Consistency::Confirmed { at_least: seen };
     let mut pins: Vec<Pin> = Vec::new();
@@ -76,7 +77,7 @@ pub(crate) async fn plain(served: &ServedNode, mut after: Option<Multihash>, see
         let plain =
             page.value.items.iter().filter(|pin| is_plain(pin, &damaged)).map(|pin| (pin.root.dag_node(), pin.extent));
         for (root, extent) in plain.collect::<BTreeSet<_>>() {
-            // A page ends between two blocks, never between two pins of one block.
+            // End the page only between two root blocks, never between two pins of the same block.
             let last = pins.last().map(|pin| pin.root.multihash);
             if pins.len() > PINS_MAX - PINS_PER_BLOCK && last != Some(root.multihash) {
                 return Ok((position, DagResult::Pins { pins, next: last }));
@@ -117,11 +118,13 @@ pub(crate) const fn told_id(catalog::PinId { opened, number }: catalog::PinId) -
     PinId { opened, number }
 }
 
-/// The maximum number of pins in a response about one block. With their metadata, they take less than 30 KiB.
+/// The maximum number of pins in one page of the pins that cover a block. With their metadata, they take less than 30
+/// KiB.
 const COVER_PAGE: usize = 20;
 
 /// The maximum number of pages of the catalog that one request reads.
 const PIN_SCANS_MAX: usize = 50;
 
-/// A block has a direct and a recursive pin under each codec at most.
+/// The maximum number of unnamed pins that one root block can have in a listing: a direct and a recursive one for each
+/// codec.
 const PINS_PER_BLOCK: usize = 2 * catalog::block_refs::ALL_CODECS_MAX;

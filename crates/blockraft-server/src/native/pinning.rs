@@ -56,7 +56,8 @@ pub(crate) fn refused(served: &ServedNode, error: PinError) -> DagOperationOutco
     }
 }
 
-/// The response to a failed write that needs all members to run a recent release.
+/// Converts a write error to a response. A member that is too old for the write gets a dedicated result; other errors
+/// become refusals.
 pub(crate) fn write_failure_response(
     served: &ServedNode,
     error: &WriteError,
@@ -69,7 +70,7 @@ pub(crate) fn write_failure_response(
     }
 }
 
-/// The error with its causes, cut to the length that a response may have.
+/// Formats an error with its causes, truncated to the maximum length of a reason in a response.
 fn sentence(error: &dyn Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();

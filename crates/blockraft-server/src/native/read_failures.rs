@@ -14,9 +14,9 @@ pub(crate) struct ReadFailures(Mutex<VecDeque<ReadFailure>>);
 
 #[derive(Debug)]
 struct ReadFailure {
-    /// `None` if a whole request was refused.
+    /// The block that couldn't be read; `None` if the whole request was refused.
     block: Option<Multihash>,
-    /// `None` if the bucket wasn't the cause.
+    /// The bucket's error message; `None` if the bucket wasn't the cause.
     of_bucket: Option<String>,
 }
 

@@ -1,4 +1,4 @@
-//! Reads the blocks of a get.
+//! Reads the blocks for a native client's get request.
 
 use blockraft_node::{BucketPhase, ReadBatch, ReadError};
 use blockraft_protocol::client::GetResult;
@@ -6,13 +6,14 @@ use futures::future::join_all;
 
 use crate::native::served_node::ServedNode;
 
-/// The first `count` blocks of a batch, or fewer after a failure of the bucket, so that the response comes in time.
+/// Reads the first `count` blocks of a batch. Stops early after a bucket failure, so that the response still arrives in
+/// time.
 pub(crate) async fn first_blocks(
     served: &ServedNode,
     batch: &ReadBatch,
     count: usize,
 ) -> Result<Vec<GetResult>, ReadError> {
-    // Reads from a bucket overlap, so that neighbours in a pack share requests.
+    // With a bucket, read blocks concurrently, so that neighbouring blocks of a pack can share one bucket request.
     let has_bucket = count > 1 && served.node.bucket_status().phase != BucketPhase::None;
     let at_once = if has_bucket { READS_MAX } else { 1 };
     let mut found = Vec::with_capacity(count);

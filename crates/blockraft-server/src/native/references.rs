@@ -104,5 +104,5 @@ fn setting((ReferenceTarget(target), set): (ReferenceTarget, Position)) -> Refer
     ReferenceVersion { target, set }
 }
 
-/// References under these names belong to blockraft itself, such as the tokens of HTTP clients.
+/// The name prefix of the references that are reserved for blockraft itself, such as HTTP tokens.
 pub(crate) const OWN_NAMES: &str = ReservedReferenceKind::NAMESPACE;

@@ -1,9 +1,9 @@
 //! The memory budget for the blocks in responses. Memory is reserved from before the read until the client has received
 //! the blocks.
 //!
-//! A request of a few bytes may ask for millions, and a client that doesn't read leaves them in memory here. So all
-//! responses draw on the node's memory budget, and those to a single client take at most a quarter of it: a slow client
-//! delays only itself.
+//! A request of a few bytes can ask for megabytes, which stay in the node's memory if the client doesn't read them. So
+//! all responses draw on the node's memory budget, and those to a single client take at most a quarter of it: a slow
+//! client delays only itself.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -30,7 +30,7 @@ pub(crate) struct ResponseMemoryReservation {
     held: Option<(OwnedSemaphorePermit, ReclaimableValue<MemoryReservation>)>,
 }
 
-/// Other responses held the budget for too long.
+/// The wait for memory timed out, because other responses used up the budget.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ResponseBudgetTimeout;
 
@@ -39,7 +39,7 @@ impl ResponseBudget {
         Self { budget, clients: Mutex::default() }
     }
 
-    /// Creates an empty share of the budget for a response to `client`.
+    /// Creates an empty memory reservation for a response to `client`.
     pub(crate) fn share(&self, client: &ClientName) -> ResponseMemoryReservation {
         let mut clients = self.clients.lock();
         let known = clients.get(client).and_then(Weak::upgrade);
@@ -54,12 +54,13 @@ impl ResponseBudget {
 }
 
 impl ResponseMemoryReservation {
-    /// Reserves `bytes` in one step, and waits until they are available. Call this only on an empty share: responses
-    /// that hold memory while waiting for more could deadlock.
+    /// Reserves `bytes` in one step, and waits until they are available. Call this only on an empty reservation:
+    /// responses that hold memory while waiting for more could deadlock.
     pub(crate) async fn take(&mut self, bytes: usize) -> Result<(), ResponseBudgetTimeout> {
         assert!(self.held.is_none(), "a response reserves all its memory in one call");
         let taken = timeout(WAIT_TIMEOUT, async {
-            // A small budget makes each byte count several times against the client's limit.
+            // With a small node budget, charge several permits per byte, so that one client still gets at most a
+            // quarter of the budget.
             let weight = CLIENT_BYTES_MAX.div_ceil((self.budget.total() / 4).max(1));
             let permits = charge(bytes.saturating_mul(weight));
             let own = Arc::clone(&self.client).acquire_many_owned(permits).await.map_err(|_| ResponseBudgetTimeout)?;
@@ -70,12 +71,13 @@ impl ResponseMemoryReservation {
     }
 }
 
-/// The amount to charge for `bytes`. A block that is longer than a client's limit takes the whole limit.
+/// The number of semaphore permits to acquire for `bytes`. A response that exceeds the per-client limit takes all
+/// permits.
 fn charge(bytes: usize) -> u32 {
     u32::try_from(bytes.min(CLIENT_BYTES_MAX)).unwrap_or(u32::MAX)
 }
 
-/// Limit for the bytes of blocks in all responses to one client.
+/// The maximum total size of the blocks in all pending responses to one client.
 const CLIENT_BYTES_MAX: usize = 32 << 20;
 
 /// How long a response waits for memory. A refused client may retry.

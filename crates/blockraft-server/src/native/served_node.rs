@@ -1,4 +1,4 @@
-//! The served node, with further facts for its clients.
+//! The node behind the native service, and the extra information that the service reports to clients.
 
 use core::net::SocketAddr;
 use std::collections::BTreeMap;
@@ -11,7 +11,7 @@ use blockraft_types::NodeId;
 use crate::native::host_cache::HostLookupCache;
 use crate::native::read_failures::ReadFailures;
 
-/// A node, with facts unknown to the node itself.
+/// A node, together with the information and caches that the native service needs to respond to its clients.
 #[derive(Clone, Debug)]
 pub(crate) struct ServedNode {
     pub(crate) node: Node,
@@ -20,14 +20,14 @@ pub(crate) struct ServedNode {
     pub(crate) read_failures: Arc<ReadFailures>,
 }
 
-/// Facts about a node, for its clients, that the node itself doesn't know.
+/// Information that the server reports to clients, and that the node itself doesn't have.
 #[derive(Clone, Debug)]
 pub struct NodeInfo {
-    /// The running release.
+    /// The version of the running blockraft release.
     pub release: String,
     /// When the process started.
     pub started: Instant,
-    /// Client addresses of members without an address in the configuration: the initial members.
+    /// The addresses of the initial members, used for members whose address isn't in the Raft configuration.
     pub addresses: BTreeMap<NodeId, SocketAddr>,
 }
 
@@ -45,8 +45,8 @@ impl ServedNode {
     pub(crate) async fn look_up(&self, node: NodeId) -> Option<SocketAddr> {
         let Some(address) = self.named(node) else { return self.address_of(node) };
         let found = self.names.look_up(&address).await?;
-        // On the node's own machine, its name often resolves to 127.0.1.1, which is useless to clients. Other nodes
-        // know better.
+        // Omit this node's own address if its host name resolves to loopback, often 127.0.1.1, which is useless to
+        // clients. Other nodes report the real address.
         let is_news = node != self.node.status().identity.node || !found.ip().is_loopback();
         (is_news || address.parse() == Ok(found)).then_some(found)
     }

@@ -36,15 +36,15 @@ pub struct Service {
 /// A response, as the two parts of its frame. Its blocks count against the memory budget until the value is dropped.
 #[derive(Debug)]
 pub struct OutgoingResponse {
-    /// The first part; at most 64 KiB.
+    /// The frame's header; at most 64 KiB.
     pub head: Bytes,
-    /// The blocks.
+    /// The frame's body, with the block data.
     pub tail: Bytes,
     _share: ResponseMemoryReservation,
 }
 
 impl Service {
-    /// A service over `node`.
+    /// Creates a service that executes native client requests on `node`.
     #[must_use]
     pub fn new(node: Node, info: NodeInfo) -> Self {
         let budget = Arc::new(ResponseBudget::new(node.memory_budget().clone()));
@@ -138,7 +138,7 @@ impl OutgoingResponse {
         let (head, tail) = match frame {
             Ok(frame) => frame.into_parts(),
             Err(error) => {
-                // This shouldn't happen, because responses are built within the protocol's limits.
+                // Encoding shouldn't fail, because responses are built within the protocol's limits.
                 error!(error = &error as &dyn std::error::Error, "unencodable_answer");
                 (Bytes::new(), Bytes::new())
             }

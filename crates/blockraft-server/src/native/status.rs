@@ -5,7 +5,7 @@ use futures::future::join_all;
 
 use crate::native::served_node::ServedNode;
 
-/// The node's present status, with the facts that only the service knows.
+/// Returns the node's current status, completed with the members' addresses, the release and the uptime.
 pub(crate) async fn of(served: &ServedNode) -> NodeStatus {
     let mut status = served.node.wire_status();
     let members = status.groups.iter_mut().flat_map(|group| &mut group.members);

@@ -91,16 +91,18 @@ async fn request_fetch(
         Err(FetchError::Pin(PinError::Write(error))) if !matches!(error, WriteError::MemberTooOld { .. }) => {
             return Err(unwritten(served, &error));
         }
-        // The pin has already been created when this read fails.
+        // Report an unknown outcome instead of a refusal, because the pin has already been created when this read
+        // fails.
         Err(FetchError::Pin(PinError::Read(_))) => return Err(Refusal::OutcomeUnknown),
         Err(error) => failed(&SwarmErrorKind::Invalid.from_error(&error)),
     };
     Ok((Position::ZERO, result))
 }
 
-/// The status of a root's pin, in either CID version. Pins with a fetch take precedence.
+/// Returns the fetch status of a pin of `root`, in either CID version. Prefers a pin that has a fetch job.
 ///
-/// A pin covers nothing while the root is absent, so clients can't look up the name. A part of the name is enough then.
+/// Without an exact match, any incomplete pin whose name contains the given name matches. Clients can't look up a pin's
+/// full name while its root block is missing.
 async fn status_of(served: &ServedNode, root: &Cid, options: &PinOptions) -> Result<PositionedResult, ReadError> {
     let pins = served.node.pin_set();
     let mut chosen = None;
@@ -129,7 +131,7 @@ async fn status_of(served: &ServedNode, root: &Cid, options: &PinOptions) -> Res
 async fn status(served: &ServedNode, id: PinId) -> Result<PositionedResult, ReadError> {
     let pins = served.node.pin_set();
     let mut status = FetchStatus::default();
-    // After a linearizable read the replica has every acknowledged pin request.
+    // Make the first read linearizable, so that the local reads below see every acknowledged pin request.
     let fetch = pins.fetch_state(id, Consistency::Linearizable).await?;
     status.progress = pins.get(id, Consistency::Local).await?.and_then(|pin| pin.progress);
     let state = pins.state(id).await?;
@@ -213,5 +215,5 @@ fn failed(error: &SwarmError) -> SwarmResult {
 
 const NO_SWARM: &str = "this node has no swarm: set swarm_bootstrap in its blockraft.toml";
 
-/// Well within the header limit of a connection.
+/// The maximum size of a resolved IPNS path in a response. It is well below the size limit of a response header.
 const PATH_BYTES_MAX: usize = 32 << 10;

@@ -1,4 +1,4 @@
-//! The functions with which a program opens its own parts, and their arguments.
+//! The callbacks with which an application opens its custom stores and transport, and the arguments that they get.
 
 use std::error::Error;
 use std::net::SocketAddr;
@@ -16,7 +16,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use thiserror::Error;
 
-/// Why a custom part can't be opened.
+/// Why a custom store or transport can't be opened.
 pub type PartError = Box<dyn Error + Send + Sync>;
 
 /// Where and how to open a custom log, block store or table.
@@ -42,7 +42,7 @@ impl StoreContext {
     }
 }
 
-/// The identity and address of a custom transport.
+/// The node's identity, address and credentials, passed to the function that opens a custom transport.
 #[derive(Clone, Debug)]
 pub struct TransportContext {
     pub(crate) cluster: ClusterId,
@@ -52,13 +52,13 @@ pub struct TransportContext {
 }
 
 impl TransportContext {
-    /// The cluster. Nodes of other clusters must not be reported as peers.
+    /// The cluster id. Nodes of other clusters must not be reported as peers.
     #[must_use]
     pub const fn cluster(&self) -> ClusterId {
         self.cluster
     }
 
-    /// This node, as the transports of other members must report it.
+    /// This node's peer identity, which the other members' transports must report for it.
     #[must_use]
     pub const fn peer(&self) -> Peer {
         self.peer
@@ -70,14 +70,14 @@ impl TransportContext {
         self.address
     }
 
-    /// The node's certificate and key at this start, and the cluster's authority, for a transport with TLS.
+    /// The node's certificate and key at this start, and the cluster's CA certificates, for a transport with TLS.
     #[must_use]
     pub const fn credentials(&self) -> &Credentials {
         &self.credentials
     }
 }
 
-/// Opens a part.
+/// A boxed callback that opens a custom store or transport of type `T`, given a context `C`.
 pub(crate) type PartOpener<C, T> = Box<dyn FnOnce(C) -> BoxFuture<'static, Result<T, CustomPartOpenError>> + Send>;
 
 #[derive(Debug, Error)]
@@ -87,7 +87,7 @@ pub(crate) struct CustomPartOpenError {
     source: PartError,
 }
 
-/// The stores that a program replaces.
+/// The openers of the stores that the application replaces with its own.
 #[derive(Default)]
 pub(crate) struct CustomStores {
     pub(crate) log: Option<PartOpener<StoreContext, Box<dyn LogStore>>>,
@@ -96,16 +96,16 @@ pub(crate) struct CustomStores {
     pub(crate) rebuild: CatalogRebuildTiming,
 }
 
-/// When a marked catalog is rebuilt.
+/// When a catalog that is marked as damaged is rebuilt.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum CatalogRebuildTiming {
     #[default]
     AtStart,
-    /// When the other members can spare this node. For a program that restarts its server.
+    /// Only once the cluster can do without this node. The server then stops, so the application must restart it.
     InTurn,
 }
 
-/// The parts that a program replaces.
+/// The node components that the application replaces with its own.
 #[derive(Default)]
 pub(crate) struct CustomNodeComponents {
     pub(crate) stores: CustomStores,
@@ -113,7 +113,7 @@ pub(crate) struct CustomNodeComponents {
     pub(crate) bucket_opener: Option<Arc<dyn BucketOpener>>,
 }
 
-/// Boxes a program's function, whose part `erase` turns into a trait object.
+/// Boxes the application's `open` callback. `erase` converts the opened component into a trait object.
 pub(crate) fn opener<C, T: 'static, U: 'static, F>(
     part: &'static str,
     open: impl FnOnce(C) -> F + Send + 'static,

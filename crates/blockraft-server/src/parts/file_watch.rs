@@ -1,4 +1,5 @@
-//! Notices files that are removed under a running node: segments are rescued, and a lost store stops the node.
+//! Detects store files that are deleted while the node runs. It rescues deleted segments, and stops the node if a whole
+//! store is lost.
 //!
 //! A deleted segment that the node has open is copied to a new one while writes pause; the node must not stop before it logs
 //! `segment_rescued`. The blocks of any other deleted segment are fetched from other members. The node exits if the data
@@ -24,11 +25,12 @@ use crate::file_access::is_absent;
 
 #[derive(Debug)]
 pub(crate) struct FileWatch {
-    /// A path of each store, without which the store doesn't open again.
+    /// For each store, a path that must exist for the store to be reopened.
     vital: Arc<[PathBuf]>,
-    /// The directory that the default block store holds open. A rescue mustn't write into its bare mount point.
+    /// The path and inode of the default block store's directory, to detect an unmount. Rescued segments must not be
+    /// written to the bare mount point.
     blocks: Option<(PathBuf, Inode)>,
-    /// Empty with a custom block store.
+    /// The default block store. Dangling if a custom block store is used.
     segments: Weak<SegmentStore>,
     lacks_segments: AtomicBool,
 }
@@ -49,7 +51,8 @@ impl FileWatch {
         Self { vital, blocks, segments, lacks_segments: AtomicBool::new(false) }
     }
 
-    /// Resolves once a store is gone. The node must stop then: it would acknowledge writes that no restart finds.
+    /// Resolves once a store's files have been deleted or unmounted. The node must then stop, or it would acknowledge
+    /// writes that are gone after a restart.
     pub(crate) async fn store_is_gone(&self, node: &Node) -> ServerError {
         let mut known_losses = 0;
         loop {
@@ -68,7 +71,8 @@ impl FileWatch {
     async fn find_stores(&self) -> Result<(), anyhow::Error> {
         let vital = Arc::clone(&self.vital);
         let blocks = self.blocks.clone();
-        // Other errors may be temporary, and the stores report them.
+        // Treat a path as gone only if it is certainly missing or replaced. Other errors may be temporary, and the
+        // stores report those themselves.
         let gone = spawn_blocking(move || {
             let replaced = blocks.filter(|(path, opened)| inode(path).is_some_and(|now| now != *opened));
             let removed = vital.iter().find(|path| matches!(path.try_exists(), Ok(false)));

@@ -1,6 +1,7 @@
-//! The file `custom-parts`, which ties a data directory to the stores of its first start.
+//! The file `custom-parts`, which records the custom stores of a data directory's first start, so that later starts
+//! must use the same ones.
 //!
-//! With an empty store in place of the used one, a member would forget its votes or its blocks.
+//! If an empty store took the place of the one used before, a member would forget its votes or its blocks.
 
 use std::collections::BTreeSet;
 use std::{fs, io};
@@ -16,19 +17,19 @@ use crate::durable_file;
 use crate::error::{ErrorKind, ResultErrorKindExt, ServerError};
 use crate::file_access::is_absent;
 
-/// The contents of the file. Without custom stores there is no file.
+/// The contents of the file `custom-parts`, which exists only if a custom store is used.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct CustomStoresRecord {
     format: u32,
-    /// The replaced stores, by the directory name of the default store.
+    /// The stores that are custom, each identified by the directory name of the default store that it replaces.
     custom: BTreeSet<String>,
-    /// Whether a node has started on the stores.
+    /// Whether a node has successfully started with these stores.
     pub(crate) used: bool,
 }
 
 impl CustomStoresRecord {
-    /// Checks that `custom` names the stores of the earlier starts, or records them for the first start.
+    /// Checks that `custom` is the same set of custom stores as in earlier starts, or records it on the first start.
     pub(crate) fn settle(directory: &DataDir, custom: BTreeSet<String>) -> Result<Option<Self>, ServerError> {
         let record = match Self::read(directory).or_kind(ErrorKind::Storage)? {
             Some(record) if record.custom == custom => record,
@@ -39,7 +40,8 @@ impl CustomStoresRecord {
         };
         if !record.used {
             record.write(directory)?;
-            // Without the unused default stores, earlier releases and `blockraft recover` refuse the directory too.
+            // Delete the unused default stores, so that earlier releases and `blockraft recover` also refuse this
+            // directory.
             for unused in record.custom.iter().map(|name| directory.path().join(name)).filter(|path| !is_absent(path)) {
                 let removed = fs::remove_dir_all(&unused).with_context(|| format!("removing {}", unused.display()));
                 removed.or_kind(ErrorKind::Storage)?;

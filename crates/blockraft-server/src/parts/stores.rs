@@ -34,11 +34,12 @@ pub(crate) struct OpenedStores {
     pub(crate) blocks: Arc<dyn BlockStore>,
     pub(crate) table: Arc<dyn Table>,
     pub(crate) file_watch: Arc<FileWatch>,
-    /// To be marked as used once the node has started.
+    /// The record of custom stores, if any. The caller marks it as used once the node has started.
     pub(crate) record: Option<CustomStoresRecord>,
     /// The damage that the block store reported when it was opened.
     pub(crate) damage: Option<String>,
-    /// `None` with a custom log or table, which the server can't rebuild.
+    /// Tracks damage to the catalog. `None` with a custom log or table, since the server can't rebuild the catalog
+    /// then.
     pub(crate) catalog_health: Option<Arc<DatabaseHealth>>,
 }
 
@@ -56,7 +57,7 @@ impl StoreLimits {
         self.reserve_bytes.unwrap_or_else(|| SegmentOptions::default().reserve_bytes)
     }
 
-    /// The catalog and the block index each get half of the cache.
+    /// The cache size for the catalog and for the block index, which each get half of the configured cache.
     fn cache_bytes_each(self) -> usize {
         let half = |bytes: u64| usize::try_from(bytes / 2).unwrap_or(usize::MAX);
         self.cache_bytes.map_or(RocksTableOptions::default().cache_bytes, half)
@@ -171,7 +172,7 @@ fn open_or_rebuild(
     if replacement::replace(directory, files, config, health)? {
         return open();
     }
-    // This is the only catalog, so its intact part is still worth serving.
+    // There is no source to rebuild the catalog from, so open the damaged one and serve its intact part.
     health.clear()?;
     open().map_err(|error| if health.is_damaged() { error.context(CatalogDamage::NoSource) } else { error })
 }
@@ -202,10 +203,11 @@ fn open_watched(
     let applied = match Catalog::open(Arc::clone(&table), config.group, replacement::beginning(config).chain) {
         Ok(catalog) => catalog.state().position,
         Err(error) if health.is_damaged() => return Err(error).context("opening the catalog"),
-        // The start of the node reports other errors.
+        // Leave errors other than damage for the node's startup to report.
         Err(_) => return Ok((table, log)),
     };
-    // With a truncated manifest, RocksDB opens an earlier state without an error.
+    // Treat a catalog that ends before the log's start as damaged: with a truncated manifest, RocksDB silently opens an
+    // earlier state.
     let anchor = log.load(config.group)?.map(|log| log.anchor.position);
     if let Some(anchor) = anchor.filter(|anchor| applied.index < anchor.index) {
         health.mark_damaged();
@@ -239,7 +241,8 @@ fn open_log(
     Ok(Box::new(log.context("opening the log")?))
 }
 
-/// Opens the default block store. `report` gets the store, and its damage.
+/// Opens the default block store. Puts a weak handle to the store, and a description of any damage found, into
+/// `report`.
 fn open_blocks(
     directory: &DataDir,
     files: OpenFileLimits,
@@ -249,7 +252,8 @@ fn open_blocks(
     let files = files.store().with_index_cache(limits.cache_bytes_each());
     let options = SegmentOptions { reserve_bytes: limits.reserve_or_default(), ..SegmentOptions::default() };
     let blocks = match SegmentStore::open_existing_bounded(directory.blocks(), options, files) {
-        // The index exists, which shows that the disk is mounted.
+        // All segments are missing, but the index exists, so the disk is mounted. Start without them, since other
+        // members can supply the blocks.
         Err(BlocksError::Missing { path })
             if is_directory(&directory.blocks().join("index"))? && has_peers(directory) =>
         {
@@ -273,7 +277,7 @@ fn has_peers(directory: &DataDir) -> bool {
     membership.unwrap_or_else(|| directory.identity.genesis()).members().count() > 1
 }
 
-/// Reports damage in the block store, and returns whether there is any.
+/// Logs the damage that was found when the block store was opened, and returns whether there is any.
 fn warn_of_damage(recovered: &RecoveryReport) -> bool {
     let RecoveryReport { damaged, gaps, lost_segments, .. } = recovered;
     for block in damaged.iter().take(DAMAGE_LINES_MAX) {
@@ -295,5 +299,5 @@ fn warn_of_damage(recovered: &RecoveryReport) -> bool {
     has_damage
 }
 
-/// How many damaged items of each kind are reported one by one.
+/// The maximum number of damaged items of each kind (blocks, gaps, segments) that are logged individually.
 const DAMAGE_LINES_MAX: usize = 100;

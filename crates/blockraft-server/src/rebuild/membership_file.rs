@@ -1,4 +1,4 @@
-//! The file `membership`: a copy of the configuration in force, for a start without the catalog.
+//! The file `membership`: a copy of the current Raft configuration, for a start at which the catalog is unusable.
 //!
 //! The copy decides only whether a rebuild begins and whom the node dials. The copy is never used to count votes.
 
@@ -15,7 +15,7 @@ use tracing::warn;
 
 use crate::durable_file;
 
-/// The copy in a data directory, unless it is missing or damaged.
+/// Reads the saved Raft configuration from a data directory. Returns `None` if the file is missing or damaged.
 pub(crate) fn read(directory: &Path) -> io::Result<Option<Membership>> {
     let mut bytes = Vec::new();
     match File::open(directory.join(FILE)) {
@@ -26,7 +26,7 @@ pub(crate) fn read(directory: &Path) -> io::Result<Option<Membership>> {
     Ok(body.and_then(|body| Membership::decode(body).ok()).filter(|membership| encode(membership) == bytes))
 }
 
-/// Writes each configuration of `node`, until the node stops.
+/// Saves the Raft configuration of `node` to the file whenever it changes, until the node stops.
 pub(crate) async fn keep(node: &Node, directory: PathBuf) {
     let mut memberships = node.memberships();
     loop {
@@ -35,7 +35,8 @@ pub(crate) async fn keep(node: &Node, directory: PathBuf) {
         let write = move || match read(&directory) {
             Ok(Some(kept)) if kept == membership => Ok(()),
             Ok(_) | Err(_) => durable_file::replace(&directory.join(FILE), &encode(&membership))
-                // Remove an outdated copy, which could allow a rebuild although no other member can supply the catalog.
+                // If the write fails, delete the outdated file: it could allow a rebuild although no other member can
+                // supply the catalog.
                 .inspect_err(|_| drop(durable_file::remove(&directory.join(FILE)))),
         };
         if let Ok(Err(error)) = spawn_blocking(write).await {

@@ -1,7 +1,9 @@
-//! Lets one member at a time drop its log, and only while all others hold theirs.
+//! The rebuild permit, which lets one member at a time discard its log to rebuild its catalog, and only while all other
+//! members have theirs.
 //!
-//! A member claims the permit in a reference, and stops only if every member has that entry soon afterwards. A member
-//! that is stopped or rebuilding lacks the entry. Others leave a claim alone for longer than its holder takes to stop.
+//! A member claims the permit by writing a reference, and stops for the rebuild only if every member has that log entry
+//! soon afterwards. A member that is down or rebuilding won't have it. Before other members take over a claim, they
+//! wait longer than its holder needs to stop.
 
 use core::time::Duration;
 
@@ -13,7 +15,7 @@ use tokio::time::{Instant, sleep};
 /// A claim on the rebuild permit: the node id, and a random number.
 type RebuildClaim = (u64, u64);
 
-/// Resolves when the others can spare this node, which must then stop.
+/// Acquires the rebuild permit. Resolves when the cluster can do without this node, which must then stop.
 pub(crate) async fn take(node: &Node) {
     let mut seen = (None, Instant::now());
     loop {
@@ -24,7 +26,7 @@ pub(crate) async fn take(node: &Node) {
         }
         let expected = match claim(node).await {
             Ok(claim) => claim,
-            // The references themselves are damaged, so no permit can be claimed.
+            // The damage affects the catalog's references, so no permit can be claimed. Rebuild without one.
             Err(ReadError::Storage { .. }) => return,
             Err(_) => continue,
         };
@@ -63,7 +65,8 @@ fn is_own(node: &Node, claim: &ReferenceTarget) -> bool {
     claim.record().is_ok_and(|(holder, _): RebuildClaim| holder == node.status().node().0)
 }
 
-/// Whether there is a leader, all members hold the entry `index`, and the connected peers are a quorum.
+/// Whether the cluster can do without this node: there is a leader, all members have the log entry at `index`, and the
+/// connected peers are a quorum by themselves.
 fn can_spare(node: &Node, index: LogIndex) -> bool {
     let status = node.status();
     let is_connected =
@@ -83,5 +86,6 @@ const LOOK_INTERVAL: Duration = Duration::from_millis(250);
 
 const CLAIM_LIFETIME: Duration = Duration::from_secs(10);
 
-/// How long other members leave a claim alone: longer than a claim's lifetime plus the time to stop a server.
+/// How long a member waits before it takes over another member's claim on the rebuild permit. It exceeds a claim's
+/// lifetime plus the time to stop a server.
 const TAKEOVER_TIME: Duration = Duration::from_secs(45);

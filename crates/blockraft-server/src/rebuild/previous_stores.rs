@@ -12,12 +12,13 @@ use crate::data_dir::{DAMAGED_CATALOG, DataDir};
 use crate::durable_file;
 use crate::file_access::{is_directory, metadata};
 
-/// The directory with the old catalog, and with the old log in `log`. It exists for as long as the rebuild takes.
+/// The path of the directory that keeps the old catalog, and the old log in its subdirectory `log`. It exists only
+/// while a rebuild is in progress.
 pub(crate) fn aside(directory: &Path) -> PathBuf {
     directory.join("catalog").join(DAMAGED_CATALOG)
 }
 
-/// Copies the log aside durably, unless an earlier attempt has finished.
+/// Durably copies the log to the directory of saved files, unless an earlier attempt has completed the copy.
 pub(crate) fn copy_log(directory: &DataDir) -> io::Result<()> {
     let to = aside(directory.path()).join("log");
     if to.try_exists()? {
@@ -29,7 +30,8 @@ pub(crate) fn copy_log(directory: &DataDir) -> io::Result<()> {
     durable_file::rename(&partial, &to)
 }
 
-/// Moves the files of the catalog aside durably. The files of a later catalog are removed instead.
+/// Durably moves the catalog's files to the directory of saved files. If an earlier attempt has already saved a catalog
+/// there, deletes them instead.
 pub(crate) fn move_catalog(directory: &DataDir) -> io::Result<()> {
     let from = directory.catalog();
     let to = aside(directory.path());
@@ -42,7 +44,7 @@ pub(crate) fn move_catalog(directory: &DataDir) -> io::Result<()> {
     fs::create_dir_all(to.join(MOVED)).and_then(|()| sync(&to))
 }
 
-/// Ends the rebuild, and moves the old catalog and log back.
+/// Abandons the rebuild, and restores the saved catalog and log.
 pub(crate) fn put_back(directory: &DataDir) -> io::Result<()> {
     durable_file::rename(&aside(directory.path()), &directory.catalog().join(RETURNING))?;
     finish_return(directory)
@@ -108,7 +110,7 @@ fn sync(path: &Path) -> io::Result<()> {
     File::open(path)?.sync_all()
 }
 
-/// An empty directory that marks that all files of the old catalog have been moved aside.
+/// The name of an empty marker directory, created once all files of the old catalog have been saved.
 const MOVED: &str = "moved";
 
 const RETURNING: &str = "returning";

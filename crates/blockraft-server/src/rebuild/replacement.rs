@@ -29,7 +29,7 @@ use crate::{address_file, durable_file, recover};
 
 /// Where the contents of the new catalog come from.
 enum CatalogSource {
-    /// The log, which begins with the first entry.
+    /// The node's own log, which hasn't been compacted.
     Log,
     /// The other members of this configuration.
     Members(Membership),
@@ -52,7 +52,8 @@ impl CatalogSource {
 /// The node runs, is rebuilding already, or has no source for a new catalog.
 pub fn request_rebuild(path: &Path) -> Result<(), anyhow::Error> {
     let directory = DataDir::open_as_owner(path)?;
-    // A second request would drop the log without waiting for the rebuild permit.
+    // Refuse while a rebuild is in progress: a second request would discard the log without waiting for the rebuild
+    // permit.
     ensure!(
         !is_present(&aside(path))?,
         "a rebuild is under way: start the node, and wait for `catalog_rebuilt` in its log"
@@ -66,14 +67,15 @@ pub fn request_rebuild(path: &Path) -> Result<(), anyhow::Error> {
          `blockraft recover` on a healthy member, or use `blockraft backup restore`"
     );
     let marker = DatabaseHealth::of(&directory.catalog()).marker();
-    // A start clears a postponed marker, and with it the request.
+    // Overwrite a `POSTPONED` marker too, because the next start would clear it, and the request would be lost.
     if !is_present(&marker)? || fs::read(&marker).context("reading the last rebuild request")? == POSTPONED {
         durable_file::replace(&marker, REQUESTED).context("saving the rebuild request")?;
     }
     Ok(())
 }
 
-/// Whether the marker lets the node try its catalog first: no rebuild is due, or in progress.
+/// Whether the node may try to run with its damaged catalog first: no rebuild is in progress, and the marker file
+/// doesn't demand one now.
 pub(crate) fn may_wait(directory: &DataDir, health: &DatabaseHealth) -> bool {
     is_absent(&aside(directory.path())) && !fs::read(health.marker()).is_ok_and(|marker| marker.trim_ascii() == DUE)
 }
@@ -146,11 +148,13 @@ pub(crate) fn beginning(config: &NodeConfig) -> Anchor {
     Anchor { position: Position::ZERO, chain }
 }
 
-/// The content of the marker that makes a start rebuild, whatever the other members do.
+/// The content of `catalog.damaged` that makes the next start rebuild at once, whatever the other members do.
 pub(crate) const DUE: &[u8] = b"now";
 
-/// The content of a marker that a start has found. Unlike damage, an operator's request wouldn't be detected again.
+/// The content of `catalog.damaged` for a requested rebuild that waits for the rebuild permit. It is kept across
+/// restarts: unlike damage, an operator's request wouldn't be detected again.
 pub(crate) const REQUESTED: &[u8] = b"requested\n";
 
-/// The content of the marker while the cluster can't do without the node's log. A start then tries the catalog again.
+/// The content of `catalog.damaged` while damage was found but the cluster can't yet do without the node's log. The
+/// next start clears it, and tries the catalog again.
 pub(crate) const POSTPONED: &[u8] = b"postponed\n";

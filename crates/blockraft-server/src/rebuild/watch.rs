@@ -1,4 +1,4 @@
-//! Watches the catalog of a running node: looks for damage, and ends a rebuild.
+//! Watches the catalog of a running node: scans it for damage, and finishes a rebuild once the node has caught up.
 
 use core::time::Duration;
 use std::fs;
@@ -17,7 +17,8 @@ use crate::file_access::is_absent;
 use crate::rebuild::{membership_file, permit, previous_stores, replacement};
 use crate::repair_advice;
 
-/// Ends the rebuild, if there is one, and then keeps the file `membership`: a rebuild passes through old configurations.
+/// Waits for any catalog rebuild to finish and cleans up after it, then keeps the file `membership` up to date. The
+/// file isn't written earlier, because a rebuild replays old configurations.
 pub(crate) async fn follow(node: Node, directory: PathBuf) {
     let aside = previous_stores::aside(&directory);
     if !is_absent(&aside) {
@@ -27,7 +28,7 @@ pub(crate) async fn follow(node: Node, directory: PathBuf) {
             }
         }
         permit::release(&node).await;
-        // Search for lost copies again, because the search at startup saw only a few rows.
+        // Search again for blocks whose local copy is lost, because at startup the catalog was still nearly empty.
         node.note_lost_copies();
         let _repeated_after_the_next_start = spawn_blocking(move || fs::remove_dir_all(aside)).await;
         info!("catalog_rebuilt");
@@ -41,7 +42,8 @@ async fn caught_up(node: &Node) {
     }
 }
 
-/// Reads the whole table now and after each `period`. The table itself reports damage. Never returns.
+/// Reads the entire catalog table now and after each `period`, so that the table detects and reports any damage. Never
+/// returns.
 pub(crate) async fn scan(table: Arc<dyn Table>, period: Duration) {
     let mut first = Vec::new();
     loop {
@@ -65,7 +67,8 @@ pub(crate) async fn rebuild_is_due(node: &Node, health: &DatabaseHealth) {
         sleep(LOOK_INTERVAL).await;
     }
     error!(advice = repair_advice::CATALOG, "catalog_damaged");
-    // The disk may hang, and this future shares its task with the shutdown.
+    // Access the marker file on a blocking thread: the disk may hang, and this future runs in the same task as the
+    // shutdown.
     let marker = health.marker().to_owned();
     let is_requested = spawn_blocking(move || {
         let is_requested = fs::read(&marker).is_ok_and(|marker| marker == replacement::REQUESTED);
@@ -84,7 +87,7 @@ pub(crate) async fn rebuild_is_due(node: &Node, health: &DatabaseHealth) {
     demand_rebuild(health);
 }
 
-/// Lets the next start rebuild the catalog.
+/// Writes the marker file that makes the next start rebuild the catalog at once.
 pub(crate) fn demand_rebuild(health: &DatabaseHealth) {
     let _or_the_damage_is_found_again = fs::write(health.marker(), replacement::DUE);
 }

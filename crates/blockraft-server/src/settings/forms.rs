@@ -1,6 +1,6 @@
-//! The forms that the values of settings take, in the file and as text.
+//! Parsers for setting values, which come from the TOML file or as text from environment variables and flags.
 //!
-//! Each error continues a sentence that begins with the setting's key.
+//! Each error message is worded to follow the setting's key, as in "must be a path in quotes".
 
 use core::fmt::Display;
 use core::time::Duration;
@@ -15,16 +15,16 @@ use toml::Value;
 
 use crate::{address, input_rules};
 
-/// A value as it was given.
+/// A setting's value before parsing.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) enum RawValue {
     /// A value from the settings file.
     Toml(Value),
-    /// A value from a variable or flag, already cleaned.
+    /// A value from an environment variable or flag, with surrounding whitespace and quotes removed.
     Text(String),
 }
 
-/// An address for HTTP.
+/// The listen address of an HTTP service, or `off`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum HttpEndpoint {
@@ -33,7 +33,7 @@ pub(super) enum HttpEndpoint {
     At(SocketAddr),
 }
 
-/// An enum whose variants are written as words.
+/// An enum that a setting selects by keyword, such as `off` or `continuous`.
 pub(super) trait KeywordEnum: DeserializeOwned {
     const CHOICE: &str;
 }
@@ -120,7 +120,7 @@ pub(super) fn endpoint<'de, D: Deserializer<'de>>(from: D) -> ReadResult<'de, D,
     }
 }
 
-/// A list of texts, or one text with commas or spaces between the items.
+/// Parses a list of strings, given as a TOML array or as one string with commas or spaces between the items.
 pub(super) fn list<'de, D: Deserializer<'de>>(from: D) -> ReadResult<'de, D, Vec<String>> {
     read(from, "a list of texts, such as [\"a\", \"b\"]", |given| {
         if let RawValue::Toml(Value::Array(items)) = given {
@@ -141,7 +141,8 @@ pub(super) fn sites<'de, D: Deserializer<'de>>(from: D) -> ReadResult<'de, D, BT
         }
     };
     let mut sites = BTreeMap::new();
-    // Spaces separate sites too, but the name of a reference may contain them.
+    // A reference name may contain spaces, so split an item at spaces only if it contains several `HOST=REFERENCE`
+    // pairs.
     let pairs = value::list(&text).flat_map(|item| {
         let has_several = item.split_whitespace().filter(|word| word.contains('=')).count() > 1;
         item.split(move |letter: char| has_several && letter.is_whitespace()).filter(|pair| !pair.is_empty())
@@ -190,7 +191,7 @@ fn number<'de, D: Deserializer<'de>>(
             RawValue::Toml(Value::Integer(number)) => u64::try_from(number).ok(),
             other => other.text().and_then(|text| text.replace('_', "").parse().ok().or_else(|| with_unit(text))),
         };
-        // Programs pass `u64::MAX` for no limit.
+        // Clamp to TOML's largest integer instead of failing, because applications pass `u64::MAX` to mean no limit.
         found.map(|found| found.min(ANY)).filter(|found| (min..=max).contains(found))
     })
 }

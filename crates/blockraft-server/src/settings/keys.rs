@@ -1,7 +1,7 @@
-//! The one list of settings.
+//! The definition of all settings.
 //!
-//! A field of [`SettingKeys`] is a key of the file, a variable, and a row of the report. The code that uses a field writes the
-//! default back, so the report shows the value in force.
+//! Each field of [`SettingKeys`] is a key in the settings file, an environment variable, and an entry in the settings
+//! report. Code that uses an unset field writes the default into it, so that the report shows the effective value.
 
 use core::fmt::Display;
 use core::time::Duration;
@@ -188,7 +188,7 @@ impl KeywordEnum for ShareSetting {
 /// An error in one setting.
 pub(super) struct InvalidSetting {
     pub(super) key: String,
-    /// The rest of a sentence that begins with the key.
+    /// What is wrong with the value, worded to follow the key, as in "must be true or false".
     pub(super) problem: String,
 }
 
@@ -203,7 +203,7 @@ impl SettingKeys {
         read.map_err(|error| InvalidSetting::new(current, error.message()))
     }
 
-    /// The names of the fields.
+    /// Returns the keys of all settings.
     pub(super) fn names() -> &'static [&'static str] {
         let mut names = FieldNameCollector(&[]);
         drop(Self::deserialize(&mut names));
@@ -216,7 +216,8 @@ impl InvalidSetting {
         Self { key: key.to_owned(), problem: problem.to_string() }
     }
 
-    /// Refuses the first setting without an effect. A rule has the key, whether it is unused, and what it needs.
+    /// Returns an error for the first setting that was given but has no effect. Each rule is a tuple of the key,
+    /// whether the setting has no effect, and the other setting that it requires.
     pub(super) fn unused(rules: &[(&str, bool, &str)]) -> Result<(), Self> {
         let broken = rules.iter().find(|(_, is_unused, _)| *is_unused);
         broken.map_or(Ok(()), |(key, _, needed)| {
@@ -263,11 +264,12 @@ impl<'de> Deserializer<'de> for &mut FieldNameCollector {
     }
 }
 
-/// Enough space for eight packs of 32 MiB: a pack may take at most an eighth of the local space.
+/// The minimum of `local_bytes`. It fits eight packs of 32 MiB, since a pack may take at most an eighth of the local
+/// space.
 const LOCAL_BYTES_MIN: u64 = 256 << 20;
 
-/// One cache shard each for the catalog and the block index.
+/// The minimum of `database_cache_bytes`: one cache shard each for the catalog and the block index.
 const CACHE_BYTES_MIN: u64 = 16 << 20;
 
-/// The limit for durations: over 30 years, and small enough that sums of times can't overflow.
+/// The maximum of a duration setting, in seconds: over 30 years, but small enough that adding times can't overflow.
 const SECONDS_MAX: u64 = 1_000_000_000;

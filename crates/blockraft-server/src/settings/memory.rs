@@ -1,4 +1,4 @@
-//! The default of `transfer_memory_bytes`, which follows the memory of the machine or the cgroup.
+//! The default of `transfer_memory_bytes`, which scales with the memory of the machine or the cgroup.
 //!
 //! Read-ahead uses only the first third of that budget. Beyond that, each transfer holds about one block, or waits for
 //! it. If stalled clients hold the whole budget, the node exceeds it by one block per second.
@@ -32,7 +32,7 @@
 use std::fs;
 use std::path::Path;
 
-/// The smallest budget: the connection buffers of a busy node take half of it.
+/// The minimum of `transfer_memory_bytes`. On a busy node, the connection buffers alone take half of this amount.
 pub(super) const TRANSFER_BYTES_MIN: u64 = 64 << 20;
 
 pub(super) fn default_transfer_bytes() -> u64 {
@@ -43,7 +43,8 @@ fn transfer_bytes(memory: Option<u64>) -> u64 {
     memory.map_or(USUAL_BYTES, |memory| (memory / 8).clamp(TRANSFER_BYTES_MIN, USUAL_BYTES).max(memory / 64))
 }
 
-/// The lowest of the machine's memory and the limits of the process's cgroups and their ancestors.
+/// Returns the memory available to the process: the minimum of the machine's memory and the limits of the process's
+/// cgroups and their ancestors.
 fn memory_bytes(read: &dyn Fn(&Path) -> Option<String>) -> Option<u64> {
     let machine = read(Path::new("/proc/meminfo")).and_then(|text| {
         let kib = text.lines().find_map(|line| line.strip_prefix("MemTotal:"))?.split_whitespace().next()?;
@@ -61,7 +62,8 @@ fn memory_bytes(read: &dyn Fn(&Path) -> Option<String>) -> Option<u64> {
         } else {
             continue;
         };
-        // A container may have its own cgroup mounted as the root, which is the last ancestor.
+        // Check every ancestor up to and including the root, because a container may have its own cgroup mounted as the
+        // root.
         for ancestor in Path::new(group.trim_start_matches('/')).ancestors() {
             let limit = |file: &&str| read(&Path::new(mount).join(ancestor).join(file))?.trim().parse::<u64>().ok();
             limits.extend(files.iter().filter_map(limit));

@@ -22,12 +22,13 @@ use crate::settings::keys::SettingKeys;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Settings {
-    /// The listen address, for members and clients; by default the address that members expect.
+    /// The listen address, for members and clients; by default the address at which the other members expect to reach
+    /// this node.
     ///
     /// A host name is resolved when the file is read.
     #[serde(deserialize_with = "listen")]
     pub listen: Option<SocketAddr>,
-    /// The longest block accepted from clients, in bytes; 2 MiB by default, at most 64 MiB.
+    /// The maximum size of a block accepted from clients, in bytes; 2 MiB by default, at most 64 MiB.
     pub block_bytes_max: Option<u64>,
     /// Blocks of up to this many bytes may be stored inline in the log entry; at most 16,384, the default of `serve`.
     pub inline_bytes_max: Option<u32>,
@@ -43,17 +44,19 @@ pub struct Settings {
     pub log_entries_max: Option<u64>,
     /// The size in bytes beyond which the log is compacted; 256 MiB by default.
     pub log_bytes_max: Option<u64>,
-    /// The number of entries that stay in the log for nodes that lack them, so that no snapshot is needed; half of
-    /// `log_entries_max` by default.
+    /// The number of entries that compaction leaves in the log, so that lagging nodes can catch up without a snapshot;
+    /// half of `log_entries_max` by default.
     pub log_entries_kept: Option<u64>,
-    /// The bytes of entries that stay in the log for nodes that lack them; half of `log_bytes_max` by default.
+    /// The total size in bytes of the entries that compaction leaves in the log for lagging nodes; half of
+    /// `log_bytes_max` by default.
     pub log_bytes_kept: Option<u64>,
     /// Seconds after which a log of any size is compacted; 600 by default.
     pub log_seconds_max: Option<u64>,
     /// How many bytes of blocks per second this node requests on average while receiving a snapshot; 100 MiB by
     /// default.
     pub catch_up_bytes_per_second: Option<u64>,
-    /// How many bytes of disk puts leave free, for the log, the catalog and compaction; 512 MiB by default.
+    /// The disk space in bytes that block puts must leave free for the log, the catalog and compaction; 512 MiB by
+    /// default.
     pub disk_reserve_bytes: Option<u64>,
 }
 
@@ -64,7 +67,7 @@ pub enum SettingsError {
     /// The file can't be read.
     #[error("reading {}", path.display())]
     Io {
-        /// The file.
+        /// The path of the settings file.
         path: PathBuf,
         /// The file system error.
         #[source]
@@ -73,26 +76,26 @@ pub enum SettingsError {
     /// The file can't be parsed.
     #[error("{} can't be read", path.display())]
     Malformed {
-        /// The file.
+        /// The path of the settings file.
         path: PathBuf,
         /// The parser's error, with the position.
         #[source]
         source: toml::de::Error,
     },
-    /// The times contradict each other.
+    /// The heartbeat interval and the election timeouts are incompatible.
     #[error("heartbeat_ms, election_min_ms and election_max_ms are incompatible (a server's tick is 10 ms)")]
     Times(#[from] ConfigError),
     /// A size is out of range.
     #[error("{setting} must be {range}, not {found}")]
     OutOfRange {
-        /// The setting.
+        /// The key of the setting.
         setting: &'static str,
         /// The allowed range.
         range: &'static str,
         /// The value in the settings.
         found: u64,
     },
-    /// A variable, or a value from [`ServerBuilder::set`](crate::ServerBuilder::set), is invalid.
+    /// An environment variable, or a value from [`ServerBuilder::set`](crate::ServerBuilder::set), is invalid.
     #[error("{message}")]
     #[non_exhaustive]
     Override {
@@ -102,7 +105,8 @@ pub enum SettingsError {
 }
 
 impl Settings {
-    /// Takes the values from `keys`, and writes the effective values back to `keys`.
+    /// Builds the settings from `keys`, and fills the unset fields of `keys` with their defaults for the settings
+    /// report.
     pub(super) fn of(keys: &mut SettingKeys) -> Self {
         let take = |field: &mut Option<u64>, default: u64| field.replace(field.unwrap_or(default));
         let narrow = |field: &mut Option<u64>, default: u32| take(field, default.into()).map(|found| found as u32);
@@ -176,7 +180,7 @@ impl Settings {
         Ok(())
     }
 
-    /// The listen address of a node that members and clients expect at `expected`.
+    /// Returns the address to bind for a node that members and clients reach at `expected`.
     pub(crate) fn listen_for(&self, expected: SocketAddr) -> SocketAddr {
         blockraft_transport_quic::listen::address_to_bind(expected, self.listen)
     }
@@ -214,5 +218,5 @@ fn listen<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<SocketAdd
     address::parse_listen(&text).map(Some).map_err(D::Error::custom)
 }
 
-/// The default limit of inline bytes, and the greatest allowed one.
+/// Both the default and the maximum of `inline_bytes_max`.
 pub(crate) const INLINE_BYTES_MAX: u32 = 16 << 10;

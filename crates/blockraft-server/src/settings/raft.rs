@@ -1,4 +1,4 @@
-//! A program's [`RaftConfig`], as the defaults of the settings.
+//! Uses an embedding application's [`RaftConfig`] as the defaults for the Raft settings.
 
 use core::time::Duration;
 
@@ -15,13 +15,14 @@ pub(super) fn fill(keys: &mut SettingKeys, raft: &RaftConfig) {
     keys.heartbeat_ms.get_or_insert(raft.heartbeat_interval.as_millis() as u64);
     keys.election_min_ms.get_or_insert(raft.election_timeout_min.as_millis() as u64);
     keys.election_max_ms.get_or_insert(raft.election_timeout_max.as_millis() as u64);
-    // TOML holds no greater number, and no log grows as long.
+    // Clamp to TOML's largest integer. No log ever has that many entries.
     keys.log_entries_max.get_or_insert(raft.max_log_entries.min(i64::MAX.unsigned_abs()));
     keys.log_bytes_max.get_or_insert(raft.max_log_bytes / 2);
 }
 
 impl Settings {
-    /// As [`apply`](Self::apply), for settings that were filled from `raft`.
+    /// Like [`apply`](Self::apply), but starts from the application's `raft` configuration, which supplied the
+    /// settings' defaults.
     pub(crate) fn apply_over(&self, raft: Option<RaftConfig>, config: &mut NodeConfig) -> anyhow::Result<()> {
         let Some(raft) = raft else { return Ok(self.apply(config)?) };
         let time = |given: Option<u32>, default| given.map_or(default, |given| Duration::from_millis(given.into()));
@@ -36,12 +37,12 @@ impl Settings {
         config.driver.handover_ticks_max = driver.handover_ticks_max.min(handover_ticks);
         config.limits.request_timeout = raft.request_timeout;
         self.apply(config)?;
-        // `apply` resets the options of the core that have no setting.
+        // Restore the Raft core's options, because `apply` has reset those that have no setting to their defaults.
         config.driver.replica.core = driver.replica.core;
         Ok(())
     }
 
-    /// Checks the values, as [`apply_over`](Self::apply_over) does.
+    /// Validates the settings by running [`apply_over`](Self::apply_over) on a dummy configuration.
     pub(crate) fn check_over(&self, raft: Option<RaftConfig>) -> anyhow::Result<()> {
         self.apply_over(raft, &mut any_node())
     }
@@ -53,5 +54,5 @@ pub(super) fn any_node() -> NodeConfig {
     NodeConfig::new(Identity { cluster, node: NodeId(1), incarnation, boot: BootNonce(0) }, Membership::default())
 }
 
-/// Half of the time that the supervisor gives a node to stop.
+/// The maximum time for the leadership transfer at shutdown: half of the time that the supervisor gives a node to stop.
 const HANDOVER_TIME_MAX: Duration = Duration::from_secs(5);

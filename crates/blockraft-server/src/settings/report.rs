@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use toml::Value;
 
-/// The settings that a start would use.
+/// The effective settings that a server would start with, and their sources.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Report {
@@ -23,9 +23,10 @@ pub struct Report {
 pub struct ReportedSetting {
     /// The key in the settings file.
     pub key: &'static str,
-    /// The value, in the unit of the key. `None` if the setting is unset and has no fixed default.
+    /// The value, in the unit that the key states, such as bytes or seconds. `None` if the setting is unset and has no
+    /// fixed default.
     ///
-    /// In a URL, `***` stands for credentials and query.
+    /// In a URL, the credentials and the query string are replaced by `***`.
     pub value: Option<Value>,
     /// Where the value comes from.
     pub source: SettingSource,
@@ -40,14 +41,14 @@ pub enum SettingSource {
     /// The settings file.
     #[non_exhaustive]
     File {
-        /// The file.
+        /// The path of the settings file.
         path: PathBuf,
         /// The line of the key, from 1.
         line: usize,
     },
     /// The environment variable of this name.
     Variable(String),
-    /// A flag of the program, or [`ServerBuilder::set`](crate::ServerBuilder::set).
+    /// A command-line flag, or [`ServerBuilder::set`](crate::ServerBuilder::set).
     Flag,
 }
 
@@ -61,7 +62,8 @@ impl Report {
         }
     }
 
-    /// Adds the sources of the settings whose keys `error` names, or else of those whose values it names.
+    /// Adds context to `error` that says where the offending settings were set. These are the settings whose keys
+    /// appear in the error message or, if there are none, those whose values appear in it.
     pub(crate) fn blame(&self, error: anyhow::Error) -> anyhow::Error {
         let said = format!("{error:#}");
         let words: Vec<&str> = said.split([' ', ',', ':', '`']).collect();
@@ -89,7 +91,7 @@ impl fmt::Display for SettingSource {
     }
 }
 
-/// Hides the parts of URLs in which passwords and tokens travel.
+/// Replaces the user info and the query string of URLs with `***`, since they may contain passwords or tokens.
 pub(super) fn without_credentials(value: Value) -> Value {
     if let Value::Array(items) = value {
         return Value::Array(items.into_iter().map(without_credentials).collect());

@@ -1,4 +1,4 @@
-//! The settings for everything around the node's configuration: HTTP, maintenance, bucket and swarm.
+//! The settings that don't go into the node's configuration: those for HTTP, maintenance, the bucket and the swarm.
 
 use core::num::NonZeroU64;
 use core::time::Duration;
@@ -19,19 +19,20 @@ use crate::settings::swarm::SwarmSettings;
 pub(crate) struct ServiceSettings {
     /// The directory with the CA key, from which the node renews its certificate.
     pub(crate) renew_from: Option<PathBuf>,
-    /// How long a shutdown only fails `/ready`, before the drain.
+    /// How long a shutdown keeps serving requests while `/ready` fails, before it starts to drain them.
     pub(crate) shutdown_delay: Duration,
     /// How long a shutdown waits for running requests.
     pub(crate) drain_timeout: Duration,
-    /// Whether a setting says where or to whom HTTP is exposed. Otherwise a single node uses the default addresses.
+    /// Whether any setting in `EXPOSURE_KEYS` was given. If none was, a single node serves HTTP on the default
+    /// addresses.
     pub(crate) names_http: bool,
-    /// Those of `http_api` and `http_gateway` that were not given.
+    /// Which of the keys `http_api` and `http_gateway` the user didn't set.
     pub(crate) unset_http_addresses: Vec<&'static str>,
     /// The address of the HTTP API, with the RPC of Kubo, health and metrics.
     pub(crate) http_api: Option<SocketAddr>,
-    /// The web pages that may use the RPC.
+    /// The web origins from which browsers may call the RPC API.
     pub(crate) http_api_origins: Vec<ApiOrigin>,
-    /// The defaults of the RPC's `add`.
+    /// The default options of the RPC API's `add` command.
     pub(crate) http_add_defaults: AddDefaults,
     /// The address of the HTTP gateway.
     pub(crate) http_gateway: Option<SocketAddr>,
@@ -41,21 +42,21 @@ pub(crate) struct ServiceSettings {
     pub(crate) http_key: Option<PathBuf>,
     /// Whether everybody may read through the gateway.
     pub(crate) http_public_reads: bool,
-    /// Whether everybody may read the sites and the shared pins, and nothing else.
+    /// Whether anonymous clients may read the configured web sites and the shared pins, but no other content.
     pub(crate) http_public_shared: bool,
     /// Whether other machines may do everything without TLS and tokens.
     pub(crate) http_insecure: bool,
     /// Whether other machines may connect without TLS. They still need tokens.
     pub(crate) http_allow_plaintext: bool,
-    /// Whether programs on this machine need a token even before the cluster has one.
+    /// Whether loopback clients need an access token even while the cluster has no tokens yet.
     pub(crate) http_tokens_on_loopback: bool,
-    /// The proxies that may state their clients' addresses.
+    /// The proxies that are trusted to report their clients' IP addresses.
     pub(crate) http_trusted_proxies: Vec<TrustedProxy>,
     /// How long an idle connection stays open, if the setting was given.
     pub(crate) http_idle_timeout: Option<Duration>,
     /// The list of content that the gateway, the RPC and the swarm refuse.
     pub(crate) http_denylist: Option<PathBuf>,
-    /// The web sites, and the domains with a subdomain for each root.
+    /// The gateway's virtual hosts: the web sites, and the domains that serve each root CID on its own subdomain.
     pub(crate) http_hosts: VirtualHosts,
     /// Whether web pages of all origins may read the gateway's responses.
     pub(crate) http_cors: bool,
@@ -65,13 +66,13 @@ pub(crate) struct ServiceSettings {
     pub(crate) http_kubo_version: Option<String>,
     /// Whether blocks of up to 4 KiB are stored inline in the log under any load.
     pub(crate) inline_under_load: bool,
-    /// The read caches of the catalog and the block index together, if the setting was given.
+    /// The combined size of the read caches of the catalog and the block index, if the setting was given.
     pub(crate) database_cache_bytes: Option<u64>,
     /// The memory budget for all transfers, if the setting was given.
     pub(crate) transfer_memory_bytes: Option<u64>,
     /// Whether and how fast blocks without a pin are collected.
     pub(crate) gc: GcPolicy,
-    /// How often and how fast the node hashes its blocks.
+    /// How often and how fast the node verifies the hashes of its stored blocks.
     pub(crate) scrub: ScrubPolicy,
     /// The space limit for local blocks, and the policy for tiered storage.
     pub(crate) cold: TieringPolicy,
@@ -85,7 +86,8 @@ impl ServiceSettings {
         usize::try_from(self.transfer_memory_bytes.unwrap_or_else(default_transfer_bytes)).unwrap_or(usize::MAX)
     }
 
-    /// Refuses the settings among `given` that have no effect on a node without the default addresses.
+    /// Returns an error if a setting in `given` needs an HTTP address that wasn't set. Used for nodes that don't listen
+    /// on the default HTTP addresses.
     pub(super) fn require_addresses(&self, given: &[&str]) -> Result<(), InvalidSetting> {
         let has_api = given.contains(&"http_api");
         let has_gateway = given.contains(&"http_gateway");
@@ -110,7 +112,8 @@ impl ServiceSettings {
         require(&GATEWAY_KEYS, has_gateway, GATEWAY)
     }
 
-    /// Uses `keys`, of which those in `given` were set. Relative paths start at `dir`.
+    /// Builds the service settings from `keys`. `given` lists the keys that the user set. Relative paths are resolved
+    /// against `dir`.
     pub(super) fn of(keys: &mut SettingKeys, given: &[&str], dir: &Path) -> Result<Self, InvalidSetting> {
         let swarm = SwarmSettings::of(keys, dir)?;
         if keys.http_tokens_on_loopback == Some(true) && keys.http_insecure == Some(true) {
@@ -233,19 +236,21 @@ pub(super) fn cold(keys: &mut SettingKeys, mut policy: TieringPolicy) -> Tiering
     policy
 }
 
-/// A period of 0 means never.
+/// Reads a period in seconds, or uses `default` if it is unset. Returns `None` for 0, which means never.
 fn period_or(field: &mut Option<u64>, default: Option<Duration>) -> Option<Duration> {
     Some(seconds_or(field, default.unwrap_or_default())).filter(|period| !period.is_zero())
 }
 
-/// With the later steps of a shutdown and a delay of five seconds, this fits the 60 seconds that the deployment
-/// manifests allow.
+/// The default of `drain_timeout_seconds`. Together with a shutdown delay of five seconds and the remaining shutdown
+/// steps, it fits into the 60 seconds that the deployment manifests allow.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// The message that replaces the parser's error, which would quote a password.
+/// The error message for an invalid `http_gateway_url`. The parser's own error isn't shown, since it could quote a
+/// password.
 const URL: &str = "must be https://HOST or http://HOST:PORT, without user or path, with a host of at most 120 bytes";
 
-/// The settings that turn off the default addresses, which need no token and so must never appear by surprise.
+/// Giving any of these settings disables the default HTTP addresses. Those addresses require no token, so they must not
+/// open unexpectedly once the user has configured HTTP.
 const EXPOSURE_KEYS: [&str; 6] =
     ["http_api", "http_gateway", "http_certificate", "http_key", "http_public_reads", "http_insecure"];
 

@@ -1,4 +1,4 @@
-//! The settings that a cluster can hold for all members, which override a member's own settings.
+//! Cluster-wide settings, which are stored in the cluster and override each member's own settings.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -18,14 +18,15 @@ use crate::settings::sources::screen;
 use crate::settings::stored_amount;
 use crate::settings::swarm::sharing;
 
-/// The cluster's values by key, each in the form of a variable. The denylist is there as its text.
+/// The cluster-wide settings by key, each in the text syntax of an environment variable. For a denylist, the value is
+/// the list's content.
 pub(crate) type ClusterValues = BTreeMap<String, String>;
 
 /// The effective settings at one member, apart from the denylist.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct EffectiveSettings {
     pub(crate) hosts: VirtualHosts,
-    /// `None` without a swarm.
+    /// Which blocks are shared on the IPFS network; `None` if the member has no swarm.
     pub(crate) sharing: Option<SharingPolicy>,
     pub(crate) gc: GcPolicy,
     pub(crate) cold: TieringPolicy,
@@ -47,7 +48,7 @@ impl EffectiveSettings {
         (shared, problems)
     }
 
-    /// A text for each value that isn't the default. Equal values have equal texts.
+    /// Returns the settings that differ from their defaults, in a canonical text form: equal values give equal strings.
     pub(crate) fn unusual(&self) -> ClusterValues {
         self.texts().difference(&Self::default().texts()).cloned().collect()
     }
@@ -64,7 +65,7 @@ impl EffectiveSettings {
 
     fn take(&mut self, key: &str, text: &str) -> Result<(), InvalidSetting> {
         if key == PIN_EXPIRY_PAUSED {
-            // The expiry tasks read this value from the catalog.
+            // Only validate this value. The pin expiry tasks read it directly from the catalog.
             return text.parse::<bool>().map(drop).map_err(|_| InvalidSetting::new(key, "must be true or false"));
         }
         check_given(key, &RawValue::Text(text.to_owned()))?;
@@ -87,7 +88,7 @@ impl EffectiveSettings {
     }
 }
 
-/// Refuses a key that a cluster can't hold.
+/// Returns an error unless `key` is a cluster-wide setting.
 pub(crate) fn check_key(key: &str) -> Result<(), String> {
     if is_denylist(key) {
         return Ok(());
@@ -106,7 +107,7 @@ fn list_name(key: &str) -> Option<&str> {
     key.strip_prefix(DENYLIST)?.strip_prefix('.')
 }
 
-/// The text to store for a valid value.
+/// Validates a value for the cluster-wide setting `key`, and returns the text to store.
 pub(crate) fn checked<'a>(key: &str, text: &'a str) -> Result<&'a str, String> {
     if is_denylist(key) {
         return input_rules::denylist(text).map(|_| text).map_err(|error| error.to_string());
@@ -140,7 +141,7 @@ fn sentence(InvalidSetting { key, problem }: InvalidSetting) -> String {
     format!("{} {problem}", key.escape_debug())
 }
 
-/// The settings that a cluster can hold.
+/// The keys of the settings that can be set cluster-wide.
 // Members report settings by their index in this list, so add new keys at the end.
 pub const KEYS: &[&str] = &[
     DENYLIST,
@@ -159,7 +160,7 @@ pub const KEYS: &[&str] = &[
     PIN_EXPIRY_PAUSED,
 ];
 
-/// The key whose value in the cluster is the text of a list, and not the name of a file.
+/// The denylist's key. Its cluster-wide value is the content of the list, whereas a member's own value is a file path.
 pub const DENYLIST: &str = "http_denylist";
 
 pub(crate) const NAMED_DENYLISTS_MAX: usize = 16;

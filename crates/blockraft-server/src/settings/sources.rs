@@ -1,4 +1,4 @@
-//! Merges the settings file, variables and flags, and names the source of an invalid value.
+//! Merges the settings file, environment variables and flags, and reports where an invalid value came from.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -21,7 +21,7 @@ use crate::settings::report::{Report, ReportedSetting, SettingSource, without_cr
 use crate::settings::services::ServiceSettings;
 use crate::settings::swarm::SwarmSettings;
 
-/// The values that take precedence over the settings file, and the defaults of a program.
+/// The flags and environment variables that override the settings file, plus the embedding application's Raft defaults.
 #[derive(Clone, Default)]
 pub(crate) struct SettingOverrides {
     values: BTreeMap<String, (SettingSource, OsString)>,
@@ -55,7 +55,8 @@ impl SettingOverrides {
         self.values.insert(setting.to_owned(), (SettingSource::Flag, text.into()));
     }
 
-    /// Takes the variables of settings that have no value yet. An empty variable counts as unset.
+    /// Adds the settings given by environment variables, unless they already have an override. An empty variable counts
+    /// as unset.
     pub(crate) fn add_variables(&mut self, variables: impl Iterator<Item = (OsString, OsString)>) {
         for (name, text) in variables.filter(|(_, text)| !text.is_empty()) {
             let variable = name.to_string_lossy().into_owned();
@@ -64,12 +65,14 @@ impl SettingOverrides {
                 self.requires_private_network = !value::clean(&text).is_empty() && value::flag(&text).unwrap_or(true);
             }
             let Some(key) = variable.strip_prefix(PREFIX).map(str::to_ascii_lowercase) else { continue };
-            // Kubernetes sets variables for every service, such as BLOCKRAFT_PORT and BLOCKRAFT_SERVICE_HOST.
+            // Don't warn about the variables that Kubernetes sets for every service, such as BLOCKRAFT_PORT and
+            // BLOCKRAFT_SERVICE_HOST.
             let is_service_link = variable.contains("_PORT") || variable.contains("_SERVICE_HOST");
             if SettingKeys::names().contains(&key.as_str()) || key == PIN_EXPIRY_PAUSED {
                 self.values.entry(key).or_insert((SettingSource::Variable(variable), text));
             } else if !is_service_link && !CLI_VARIABLES.contains(&key.as_str()) {
-                // The variable of --encryption-key isn't named after the option.
+                // The variable for --encryption-key is BLOCKRAFT_BACKUP_KEY_FILE, which a search for similar names
+                // wouldn't suggest.
                 let meant =
                     if key.contains("encrypt") { Some("backup_key_file") } else { nearest(&key, &CLI_VARIABLES) };
                 let advice = advice(meant.map(|key| format!("{PREFIX}{}", key.to_uppercase())));
@@ -79,7 +82,7 @@ impl SettingOverrides {
         }
     }
 
-    /// The settings of `file`, with these values in place of the file's own.
+    /// Loads the settings from `file`, and applies these overrides on top.
     pub(crate) fn over(&self, file: Option<&Path>) -> Result<LoadedSettings, SettingsError> {
         self.over_defaults(file, |_, _| false)
     }
@@ -95,7 +98,8 @@ impl SettingOverrides {
             let typed = text.to_str().ok_or_else(|| refusal(source, format!("{key} must be UTF-8")))?;
             let text = value::clean(typed);
             let given = RawValue::Text(text.to_owned());
-            // `""` is a value where it has a meaning, as for a list. White space empties only the lists of the swarm.
+            // A variable that is empty after cleaning overrides the file only if the setting accepts an empty value, as
+            // a list does. Even then, it must be a literal `""`; plain whitespace is enough only for `swarm_` settings.
             let may_be_empty = !typed.trim().is_empty() || key.starts_with("swarm_");
             if !text.is_empty()
                 || *source == SettingSource::Flag
@@ -106,7 +110,8 @@ impl SettingOverrides {
         }
         let source = |key: &str| entries.get(key).map_or(SettingSource::Default, |(source, _)| source.clone());
         let refuse = |InvalidSetting { key, problem }| {
-            // TOML takes a list of one URL on a line of its own for a section, whose name may then hold a password.
+            // Don't print a key that may contain a password: TOML parses a one-URL list on a line of its own as a
+            // section header, which turns the URL into a key.
             let shown = if !key.contains(':') || is_quotable(&key) { key.as_str() } else { "the key" };
             refusal(&source(&key), format!("{} {problem}", shown.escape_debug()))
         };
@@ -138,7 +143,8 @@ impl SettingOverrides {
     }
 }
 
-/// A warning for each `BLOCKRAFT_…` variable that nothing reads, for commands that don't load a node's settings.
+/// Returns a warning for each `BLOCKRAFT_…` variable that nothing reads, for commands that don't load a node's
+/// settings.
 #[must_use]
 pub fn unknown_variables() -> Vec<String> {
     let mut overrides = SettingOverrides::default();
@@ -153,7 +159,7 @@ fn read(path: &Path) -> Result<RawSettings, SettingsError> {
     let lines_before = |offset| ends.partition_point(|end| *end < offset);
     let at = |offset| SettingSource::File { path: path.to_owned(), line: lines_before(offset) + 1 };
     let table: BTreeMap<Spanned<String>, Value> = toml::from_str(&text).map_err(|error| {
-        // The parser's own report quotes the line, which may be a secret.
+        // Build a new message, because the parser's full report quotes the offending line, which may contain a secret.
         let offset = error.span().map_or(0, |span| span.start);
         let key = text.lines().nth(lines_before(offset)).and_then(|line| line.split(['=', ':']).next()).map(str::trim);
         let subject = key.filter(|key| SettingKeys::names().contains(key)).unwrap_or("the line");
@@ -166,7 +172,8 @@ fn read(path: &Path) -> Result<RawSettings, SettingsError> {
         .collect())
 }
 
-/// Applies the checks that are common to all forms of values.
+/// Runs the checks that apply to every setting: the key must be known, and the value must contain neither a secret nor
+/// a misplaced setting.
 pub(super) fn screen(key: &str, given: &RawValue) -> Result<(), InvalidSetting> {
     if key == PIN_EXPIRY_PAUSED {
         return Err(InvalidSetting::new(key, "applies only to the whole cluster: use `blockraft config set`"));
@@ -206,7 +213,7 @@ fn refusal(source: &SettingSource, message: String) -> SettingsError {
     }
 }
 
-/// The key, or the one of `others`, that resembles `typed` most.
+/// Returns the setting key, or the name in `others`, that is most similar to `typed`, if any is similar enough.
 fn nearest(typed: &str, others: &[&'static str]) -> Option<&'static str> {
     let typed = typed.to_lowercase().replace('-', "_");
     let typed = typed.trim_start_matches("blockraft_");
@@ -223,10 +230,10 @@ fn advice(nearest: Option<String>) -> String {
 
 const PREFIX: &str = "BLOCKRAFT_";
 
-/// Kubo's guard against a start without the key of a private network.
+/// The environment variable with which Kubo users forbid starting without a private network key.
 const FORCE_PRIVATE_NETWORK: &str = "LIBP2P_FORCE_PNET";
 
-/// The variables that the program `blockraft` reads for its arguments.
+/// The environment variables that supply command-line arguments of `blockraft`, in lower case and without the prefix.
 const CLI_VARIABLES: [&str; 10] = [
     "backup_key_file",
     "bucket_credentials_file",

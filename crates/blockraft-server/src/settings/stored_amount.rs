@@ -1,13 +1,15 @@
 //! The format of the durations and sizes that a cluster stores among its settings.
 //!
 //! A cluster stores a value as it was typed, and members of every release must read the same number from it. So this
-//! format is fixed, and doesn't follow the libraries that parse files and flags. It also has `1.5d`, `30m1H` and `1_000k`.
+//! format is fixed, and is independent of the libraries that parse files and flags. Unlike them, it also accepts
+//! `1.5d`, `30m1H` and `1_000k`.
 
 use blockraft_input::value;
 
-/// The stored text of a setting, with a duration or size as a plain number.
+/// Converts a stored duration or size to a plain number of seconds or bytes. Other settings are returned unchanged.
 ///
-/// An invalid duration or size becomes the empty text, which its setting refuses with the usual message.
+/// An invalid duration or size becomes the empty string, which the setting's parser then rejects with its usual
+/// message.
 pub(super) fn plain(key: &str, text: &str) -> String {
     let amount = if key.ends_with("_seconds") {
         seconds(value::clean(text))
@@ -66,7 +68,7 @@ fn split(text: &str) -> (&str, &str) {
     (number, rest.trim_start())
 }
 
-/// A decimal number times `unit`, rounded down.
+/// Multiplies the decimal `number` by `unit`, rounding down.
 fn times(number: &str, unit: u128) -> Option<u128> {
     let number = number.replace('_', "");
     let (whole, fraction) = number.split_once('.').unwrap_or((&number, ""));
@@ -82,7 +84,7 @@ const SECOND: u128 = 1_000_000_000;
 mod tests {
     use crate::settings::shared::{EffectiveSettings, checked};
 
-    /// The resulting settings, as text.
+    /// Applies one cluster-wide setting, and returns the resulting settings as text.
     fn read(key: &str, text: &str) -> Vec<String> {
         let (shared, problems) = EffectiveSettings::default().under(&[(key.to_owned(), text.to_owned())].into());
         assert!(problems.is_empty(), "{text}: {problems:?}");

@@ -6,12 +6,13 @@ use blockraft_node::swarm::{SharingPolicy, SwarmConfig};
 
 use crate::settings::keys::{InvalidSetting, SettingKeys, ShareSetting, or_default, seconds_or};
 
-/// Settings that ask for a swarm. The opener of the swarm checks the addresses.
+/// The settings of an enabled swarm. The addresses in them are validated later, by the `SwarmOpener`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct SwarmSettings(Box<SettingKeys>);
 
 impl SwarmSettings {
-    /// The swarm that `keys` ask for, if any. Refuses a setting that has no effect without another.
+    /// Returns the swarm settings, or `None` if `keys` don't enable a swarm. Fails if a setting requires another one
+    /// that is missing.
     pub(super) fn of(keys: &mut SettingKeys, dir: &Path) -> Result<Option<Self>, InvalidSetting> {
         if keys.swarm_key_file.as_deref().is_some_and(is_key) {
             return Err(InvalidSetting::new(
@@ -55,7 +56,8 @@ impl SwarmSettings {
     }
 }
 
-/// Whether the path is really a key. Reports and errors show paths, so a secret must not be accepted as one.
+/// Whether `path` looks like the pre-shared key itself instead of a file name. Such a value must be refused, because
+/// reports and errors print paths.
 fn is_key(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().as_encoded_bytes();
     path.to_string_lossy().contains("/swarm/psk/") || (name.len() == 64 && name.iter().all(u8::is_ascii_hexdigit))
@@ -94,7 +96,7 @@ pub(super) const fn sharing(share: ShareSetting) -> SharingPolicy {
 
 const FETCH: &str = "swarm_fetch = true";
 
-/// The settings that start a swarm.
+/// The part of an error message that lists the settings that enable a swarm.
 const ANY_USE: &str =
     "one of swarm_fetch, swarm_share, swarm_listen, swarm_peers, swarm_bootstrap, swarm_routers and swarm_dnslink";
 

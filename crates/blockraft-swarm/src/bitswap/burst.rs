@@ -14,7 +14,8 @@ use tokio::time::Instant;
 pub(crate) struct UnconfirmedBlocks {
     /// CIDs, and when their blocks were sent. The oldest comes first.
     unconfirmed: VecDeque<(Bytes, Instant)>,
-    /// Whether the peer is known to cancel the wants of blocks that it has received. Other peers never wait.
+    /// Whether the peer is known to cancel the wants of blocks that it has received. Responses to other peers are never
+    /// delayed.
     confirms: bool,
 }
 
@@ -35,7 +36,8 @@ impl UnconfirmedBlocks {
         }
     }
 
-    /// The time until which the peer's last want waits for a confirmation.
+    /// Returns the deadline until which the response to the peer's last want is delayed, unless a cancel arrives first;
+    /// `None` if no delay is needed.
     pub(crate) fn hold(&self) -> Option<Instant> {
         self.unconfirmed.get(BLOCKS_MAX - 1).filter(|_| self.confirms).map(|(_, sent)| *sent + HOLD_TIME_MAX)
     }

@@ -1,6 +1,6 @@
-//! The slots for incoming connections. An idle peer keeps its slot until slots run short.
+//! Limits incoming connections. An idle peer stays connected until the limit is almost reached.
 //!
-//! Above 224 incoming connections, the node drops the peers that have gone longest without a block.
+//! Above 224 incoming connections, the node disconnects the peers that were sent a block least recently.
 
 use core::cmp::Reverse;
 use core::time::Duration;
@@ -10,7 +10,7 @@ use libp2p::PeerId;
 
 use crate::bitswap::peer::BitswapPeer;
 
-/// The idle peers to disconnect so that new peers can connect, the longest idle first.
+/// Returns the idle peers to disconnect so that new peers can connect, the longest idle first.
 pub(crate) fn surplus(peers: &[Arc<BitswapPeer>]) -> Vec<PeerId> {
     let incoming = peers.iter().filter(|peer| peer.is_inbound);
     let taken: usize = incoming.clone().map(|peer| peer.connections.lock().len()).sum();
@@ -24,6 +24,6 @@ pub(crate) const INCOMING_MAX: u32 = 256;
 
 const SPARE: usize = 32;
 
-/// How long a peer may be idle before it can be dropped. This gives a new peer time for its first want, and a reader
-/// for its next one.
+/// The minimum idle time before a peer may be disconnected. It gives a new peer time to send its first want, and a
+/// downloading peer time to send its next one.
 const IDLE_TIME_MIN: Duration = Duration::from_secs(5);

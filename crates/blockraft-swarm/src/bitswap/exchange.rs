@@ -87,7 +87,7 @@ impl PeerRegistration {
     /// Reads an incoming stream of the peer, or resets it if the peer has too many. Responses to this node's wants may
     /// use any number of streams.
     pub(crate) fn accept(&self, mut stream: Stream) {
-        // Kubo keeps a stream of wants open to every peer.
+        // Kubo keeps a stream of wants open to every peer, so an incoming stream must not keep the connection alive.
         stream.ignore_for_keep_alive();
         let permit = Arc::clone(&self.peer.streams).try_acquire_owned();
         if permit.is_ok() || !self.peer.wants.is_empty() {

@@ -79,7 +79,8 @@ impl BitswapInbox {
             whole.inspect_err(|error| debug!(peer = %peer.id, length, %error, "lost_bitswap_message"))?;
         let message = BitswapMessage::read(bytes.into()).ok_or_else(|| invalid("the message is malformed"))?;
         if budget.is_none() && !message.blocks.is_empty() && !peer.wants.is_empty() {
-            // The wait doesn't count as the peer's silence.
+            // Mark the message as still arriving, so that the wait for memory isn't counted against the peer's response
+            // timeout.
             let _arrival = peer.liveness.arrival();
             budget = Some(self.receive_budget.reserve(length).await?);
         }
@@ -93,7 +94,7 @@ impl BitswapInbox {
         }
         let is_wanted = |payload: BlockPayload| {
             let Some(code) = payload.hash_code().filter(|_| !peer.wants.is_empty()) else { return false };
-            // The node keeps small blocks for a while, and a slice would keep the whole message.
+            // Copy a small block: the node retains it for a while, and a slice would keep the whole message in memory.
             let data =
                 if payload.data.len() < COPIED_BELOW { Bytes::copy_from_slice(&payload.data) } else { payload.data };
             peer.wants.deliver(ReceivedBlock { block: Block::hash(code, data), permit: budget.clone() })
@@ -146,8 +147,8 @@ pub(crate) const BLOCKS_BUDGET_BYTES: usize = 64 << 20;
 
 const UNKNOWN_PEERS_BUDGET_BYTES: usize = 16 << 20;
 
-/// A message up to this length is read within its peer's own budget, which is large enough for a full wantlist. So the
-/// load of other peers delays wants only if they are queued behind short blocks from the same peer.
+/// The maximum size of a short message. Short messages use a per-peer memory budget, which fits a full wantlist. So
+/// load from other peers delays a peer's wants only if they are queued behind short block messages from the same peer.
 const SHORT_BYTES_MAX: usize = 64 << 10;
 
 const COPIED_BELOW: usize = 64 << 10;
@@ -155,7 +156,8 @@ const COPIED_BELOW: usize = 64 << 10;
 /// The timeout for reading a message that is short, or from a peer that this node wants nothing from.
 const MESSAGE_TIME_MAX: Duration = Duration::from_secs(120);
 
-/// Kubo keeps a stream of wants open, and opens another when needed.
+/// How long an incoming stream may be idle between messages before it is dropped. Kubo leaves its stream of wants open,
+/// and opens a new one when needed.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(300);
 
 #[cfg(test)]

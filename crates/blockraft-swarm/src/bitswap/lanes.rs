@@ -1,8 +1,8 @@
 //! The memory for blocks that are being sent to peers. Fast and slow readers have separate budgets (lanes), so slow
 //! readers delay only each other.
 //!
-//! A reader is slow if it takes over a second to read a message. While the 64 MiB for slow readers are full, a reader
-//! that takes another 10 s is dropped.
+//! A reader is slow if it takes over a second to read a message. While the slow lane (at most 64 MiB) is full, a reader
+//! that takes another 10 s is disconnected.
 
 use core::sync::atomic::Ordering;
 use core::time::Duration;
@@ -25,7 +25,7 @@ pub(crate) struct BitswapSendLanes {
     slow: Arc<Semaphore>,
 }
 
-/// A message's share of the peer's send budget, and of one lane.
+/// The memory reserved for one outgoing message, in the peer's own send budget and in the fast or slow lane.
 pub(crate) struct SendPermit {
     _own: Option<OwnedSemaphorePermit>,
     lane: Option<OwnedSemaphorePermit>,
@@ -34,8 +34,8 @@ pub(crate) struct SendPermit {
 
 impl BitswapSendLanes {
     pub(crate) fn new(budget: MemoryBudget) -> Self {
-        // The size is odd so that blocks of the usual sizes always leave a byte free. A lane then has no permits only
-        // if a message is waiting for it.
+        // The lane size is an odd number, so that blocks of the usual sizes always leave a byte free. A lane then has
+        // no permits only if a message is waiting for it.
         let lane_bytes = (budget.total() / 8).clamp(2 * MESSAGE_BYTES_MAX, LANE_BYTES_MAX) | 1;
         let lane = || Arc::new(Semaphore::new(lane_bytes));
         Self { budget, lane_bytes, quick: lane(), slow: lane() }
@@ -45,7 +45,8 @@ impl BitswapSendLanes {
     pub(crate) async fn acquire(&self, peer: &BitswapPeer, bytes: u32) -> SendPermit {
         let is_slow = || peer.reads_slowly.load(Ordering::Relaxed);
         if is_slow() || self.quick.available_permits() < self.lane_bytes / 2 || self.budget.spare() < bytes as usize {
-            // A message that is read ahead can't change lanes, so such messages must never fill one.
+            // Wait until the peer's earlier messages are sent. A message that is prepared ahead of its turn can't move
+            // to the slow lane, so such messages must never fill a lane.
             drop(peer.sending.acquire_many(MESSAGE_BYTES_MAX as u32).await);
         }
         let _own = Arc::clone(&peer.sending).acquire_many_owned(bytes).await.ok();
@@ -54,7 +55,8 @@ impl BitswapSendLanes {
         SendPermit { _own, lane, _reservation: self.budget.reserve(bytes as usize).await.park() }
     }
 
-    /// Runs `send`, but fails with `TimedOut` if it takes long while other messages wait for memory.
+    /// Runs `send`, and records whether the peer reads slowly. Fails with `TimedOut` if the send takes too long while
+    /// other messages wait for memory.
     pub(crate) async fn carry(
         &self,
         peer: &BitswapPeer,
@@ -71,7 +73,8 @@ impl BitswapSendLanes {
         sent
     }
 
-    /// Moves a slow message to the slow lane. Resolves if the message has to be given up.
+    /// Moves a message's permit to the slow lane once sending has taken too long. Resolves only if the send must be
+    /// aborted to free memory for other messages.
     async fn make_way(&self, held: &mut OwnedSemaphorePermit) {
         if Arc::ptr_eq(held.semaphore(), &self.quick) {
             sleep(QUICK_TIME_MAX).await;

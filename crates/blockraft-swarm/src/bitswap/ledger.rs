@@ -27,7 +27,7 @@ pub(crate) struct PeerWantLedger {
 #[derive(Debug, Default)]
 struct LedgerState {
     wants: HashMap<Bytes, (QueuePosition, Want)>,
-    /// The wants that weren't taken yet.
+    /// The wants that the responder hasn't started on yet, ordered by the time at which they are due.
     queue: BTreeMap<QueuePosition, Bytes>,
     next: u64,
     burst: UnconfirmedBlocks,
@@ -45,7 +45,7 @@ pub(crate) struct Want {
 }
 
 impl PeerWantLedger {
-    /// Wants beyond [`WANTS_MAX`] are dropped, as in Kubo and Helia.
+    /// Applies a wantlist received from the peer. Wants beyond [`WANTS_MAX`] are dropped, as in Kubo and Helia.
     pub(crate) fn update(&self, Wantlist { mut entries, is_full }: Wantlist) {
         entries.sort_by_key(|entry| (!entry.cancels, Reverse(entry.priority)));
         let mut state = self.state.lock();
@@ -63,7 +63,7 @@ impl PeerWantLedger {
             }
             if !state.wants.contains_key(&entry.cid) {
                 state.make_space(now);
-                // A slice would keep the whole message in memory.
+                // Copy the CID, because a slice would keep the whole message in memory.
                 state.insert(Bytes::copy_from_slice(&entry.cid), Want::default(), now);
             }
             if let Some((_, want)) = state.wants.get_mut(&entry.cid) {
@@ -74,7 +74,7 @@ impl PeerWantLedger {
         self.changed.notify_one();
     }
 
-    /// The CID of the next want that is due.
+    /// Dequeues the next want that is due, and returns its CID.
     pub(crate) fn take(&self) -> Option<Bytes> {
         let mut state = self.state.lock();
         state.due().filter(|due| *due <= Instant::now())?;
@@ -100,8 +100,8 @@ impl PeerWantLedger {
         self.state.lock().burst.note_sent(cid);
     }
 
-    /// Keeps the want for a block that wasn't sent, to check it again at growing intervals. Helia sends a want only
-    /// once, and Kubo asks for a block only after HAVE.
+    /// Requeues a want whose block wasn't sent, to check it again at growing intervals. This is needed because Helia
+    /// sends a want only once, and Kubo asks for a block only after receiving HAVE.
     pub(crate) fn defer(&self, cid: Bytes, want: Want) {
         let mut state = self.state.lock();
         if want.misses < MISSES_MAX && !state.wants.contains_key(&cid) {
@@ -112,7 +112,8 @@ impl PeerWantLedger {
 }
 
 impl LedgerState {
-    /// When the first want may be taken. A [hold](UnconfirmedBlocks::hold) ends as soon as a second want is due.
+    /// Returns the time at which the first queued want is due. The [delay for Kubo's last
+    /// want](UnconfirmedBlocks::hold) ends as soon as a second want is due.
     fn due(&self) -> Option<Instant> {
         let mut times = self.queue.keys().map(|(due, _)| *due);
         let first = times.next()?;
@@ -146,7 +147,8 @@ impl LedgerState {
 
 pub(crate) const WANTS_MAX: usize = 1_024;
 
-/// With this many misses, the checks for a missing block stop after about two minutes.
+/// The maximum number of times that a want for a missing block is checked again. With the growing pauses, that takes
+/// about two minutes.
 const MISSES_MAX: u32 = 7;
 
 const FIRST_PAUSE: Duration = Duration::from_secs(1);

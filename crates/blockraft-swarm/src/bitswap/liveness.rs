@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep_until};
 
 #[derive(Debug)]
 pub(crate) struct SenderLiveness {
-    /// When bytes last arrived.
+    /// When bytes last arrived from the peer, on any stream.
     heard: Mutex<Instant>,
     /// When a wanted block last arrived.
     pub(crate) delivered: Mutex<Instant>,
@@ -36,7 +36,8 @@ impl SenderLiveness {
         MessageArrivalGuard(self)
     }
 
-    /// Whether messages are arriving or arrived recently, so that a ping may be queued behind them.
+    /// Whether the peer's messages are arriving or arrived recently, in which case a late ping may just be queued
+    /// behind them.
     pub(crate) fn is_active(&self) -> bool {
         self.arriving.load(Ordering::Relaxed) > 0 || self.heard.lock().elapsed() < BEAT_TIME
     }
@@ -67,7 +68,8 @@ impl SenderLiveness {
         Ok(filled)
     }
 
-    /// Resolves when a response is overdue. Other blocks may arrive first, so their bytes extend the deadline.
+    /// Resolves when the peer's response to a want is overdue. The peer may send other blocks first, so incoming bytes
+    /// extend the deadline.
     pub(crate) async fn silence(&self, silence_timeout: Duration) {
         until(|begun| {
             if self.arriving.load(Ordering::Relaxed) > 0 {
@@ -85,7 +87,8 @@ impl Drop for MessageArrivalGuard<'_> {
     }
 }
 
-/// Waits for a deadline that moves. `end` gets the start of the wait.
+/// Waits for a deadline that may be extended meanwhile. `end` computes the current deadline from the time at which the
+/// wait began.
 async fn until(end: impl Fn(Instant) -> Instant) {
     let begun = Instant::now();
     while Instant::now() < end(begun) {

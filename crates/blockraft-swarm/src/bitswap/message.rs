@@ -1,4 +1,4 @@
-//! The bytes of Bitswap messages.
+//! The wire format of Bitswap messages.
 
 use blockraft_blocks::cid::CidVersion;
 use blockraft_blocks::{Cid, HashCode};
@@ -33,7 +33,8 @@ pub(crate) struct WantlistEntry {
     pub(crate) priority: i32,
     #[prost(bool, tag = "3")]
     pub(crate) cancels: bool,
-    /// The specification's enum has the values 0 for the block, and 1 for its presence.
+    /// The want type, an enum in the specification: 0 (`false`) asks for the block, and 1 (`true`) only whether the
+    /// peer has it.
     #[prost(bool, tag = "4")]
     pub(crate) wants_presence: bool,
     #[prost(bool, tag = "5")]
@@ -53,7 +54,7 @@ pub(crate) struct BlockPayload {
 pub(crate) struct BlockPresence {
     #[prost(bytes = "bytes", tag = "1")]
     pub(crate) cid: Bytes,
-    /// The specification's enum has the values 0 for HAVE, and 1 for DONT_HAVE.
+    /// The presence type, an enum in the specification: 0 (`false`) is HAVE, and 1 (`true`) is DONT_HAVE.
     #[prost(bool, tag = "2")]
     pub(crate) is_absent: bool,
 }
@@ -64,8 +65,8 @@ impl BitswapMessage {
         self.encode_length_delimited_to_vec()
     }
 
-    /// Reads a message, and drops the items beyond [`ITEMS_MAX`] of a kind. The derived decoder would allocate tens of
-    /// bytes for an item of two bytes.
+    /// Decodes a message, keeping at most [`ITEMS_MAX`] wants, blocks and presences each. The derived decoder has no
+    /// such limit, and would allocate tens of bytes for each item of two bytes.
     pub(crate) fn read(bytes: Bytes) -> Option<Self> {
         let mut message = Self::default();
         fields(bytes, |tag, field| match (tag, field) {
@@ -89,7 +90,7 @@ impl BitswapMessage {
 }
 
 impl BlockPayload {
-    /// A block under the CID that was asked for; `None` for an identity CID.
+    /// Builds the payload that sends `data` with the prefix of the requested `cid`; `None` for an identity CID.
     pub(crate) fn of(cid: &Cid, data: Bytes) -> Option<Self> {
         let name = cid.multihash()?;
         let mut prefix = Vec::new();
@@ -100,7 +101,7 @@ impl BlockPayload {
         Some(Self { prefix: prefix.into(), data })
     }
 
-    /// The hash function that names the block.
+    /// Returns the hash function that the CID prefix specifies.
     pub(crate) fn hash_code(&self) -> Option<HashCode> {
         let mut prefix = self.prefix.clone();
         let [_version, _codec, code] = [(); 3].map(|()| decode_varint(&mut prefix));
@@ -137,7 +138,7 @@ fn push<T: prost::Message + Default>(items: &mut Vec<T>, bytes: Bytes) -> Option
 /// The message size limit of the Bitswap specification.
 pub(crate) const MESSAGE_BYTES_MAX: usize = 4 << 20;
 
-/// The longest block that fits into a message with its prefix.
+/// The maximum size of a block that fits into one message together with its CID prefix.
 pub(crate) const BLOCK_BYTES_MAX: usize = MESSAGE_BYTES_MAX - 64;
 
 pub(crate) const ITEMS_MAX: usize = 4_096;

@@ -23,7 +23,7 @@ impl<'a> OutboundStream<'a> {
     pub(crate) async fn send(&mut self, frame: &[u8]) -> io::Result<()> {
         if let Some(stream) = self.stream.take() {
             match self.write(stream, frame).await {
-                // The peer may have closed the stream.
+                // The peer may have closed the old stream, so retry on a new one.
                 Err(error) if error.kind() != io::ErrorKind::TimedOut => {}
                 written => return written,
             }
@@ -32,8 +32,8 @@ impl<'a> OutboundStream<'a> {
         self.write(stream, frame).await
     }
 
-    /// Waits for `next`, and closes the stream after a moment. Helia ends silent streams, and an open stream would keep
-    /// the connection.
+    /// Waits for `next`, and closes the stream if the wait exceeds `IDLE_TIME`. Helia terminates idle streams, and an
+    /// open stream would keep the connection alive.
     pub(crate) async fn idle<T>(&mut self, next: impl Future<Output = T>) -> T {
         let mut next = core::pin::pin!(next);
         if let Some(stream) = &mut self.stream {

@@ -20,28 +20,30 @@ use crate::bitswap::wants::OutgoingWants;
 #[derive(Debug)]
 pub(crate) struct BitswapPeer {
     pub(crate) id: PeerId,
-    /// The remote end of the first connection.
+    /// The peer's address on its first connection.
     pub(crate) address: Multiaddr,
     pub(crate) is_inbound: bool,
-    /// Whether the operator has named the peer. Such a peer stays connected, and is asked by every fetch.
+    /// Whether the operator explicitly chose this peer. Such a peer stays connected, and every fetch asks it.
     pub(crate) is_chosen: AtomicBool,
-    /// Set when the peer has stopped reading, or is so slow that others wait. The connections are closed then.
+    /// Set when the peer has stopped reading, or is so slow that it delays other peers. Its connections are then
+    /// closed.
     pub(crate) is_stalled: AtomicBool,
-    /// Whether the last message with blocks took long.
+    /// Whether the peer was slow to read the last message with blocks that this node sent.
     pub(crate) reads_slowly: AtomicBool,
-    /// The bytes of blocks on their way to the peer.
+    /// Limits the total size of the blocks that are being sent to the peer, with one permit per byte.
     pub(crate) sending: Arc<Semaphore>,
-    /// When the peer connected, or last got a block.
+    /// When this node last sent the peer a block, or else when the peer connected.
     served: Mutex<Instant>,
-    /// When the peer was last asked, or last got a block.
+    /// When this node last sent the peer a want or a block.
     used: Mutex<Option<Instant>>,
     pub(crate) connections: Mutex<Vec<(ConnectionId, mpsc::Sender<StreamRequest>)>>,
-    /// Cancelled with the end of the last connection.
+    /// Cancelled when the last connection to the peer closes.
     pub(crate) gone: CancellationToken,
     pub(crate) wants: OutgoingWants,
     pub(crate) ledger: PeerWantLedger,
     pub(crate) liveness: SenderLiveness,
-    /// Limits this node's concurrent want-have requests, of which fetches that find nothing may use all.
+    /// Limits this node's concurrent want-have requests to the peer. Fetches of unavailable blocks may use all of these
+    /// permits.
     pub(crate) presences: Semaphore,
     /// Limits this node's concurrent want-block requests.
     pub(crate) blocks: Semaphore,
@@ -95,7 +97,8 @@ impl BitswapPeer {
         self.sending.available_permits() < MESSAGE_BYTES_MAX
     }
 
-    /// The time since the peer got a block; zero for a chosen peer, and while blocks move in either direction.
+    /// Returns the time since the peer was last sent a block. It is zero if the operator chose the peer, and while
+    /// blocks are in transit in either direction.
     pub(crate) fn idle_time(&self) -> Duration {
         let is_busy = self.is_reading() || self.blocks.available_permits() < BLOCKS_MAX;
         if is_busy || self.is_chosen.load(Ordering::Relaxed) { Duration::ZERO } else { self.served.lock().elapsed() }
@@ -106,7 +109,8 @@ impl BitswapPeer {
     pub(crate) fn has_lost(&self, connection: ConnectionId, failure: &ping::Failure) -> bool {
         let is_late = match failure {
             ping::Failure::Timeout => true,
-            // libp2p hides the first failure, and the next ping gets no stream.
+            // libp2p doesn't report the first failed ping. The next ping then times out while opening its stream, which
+            // is reported as this error.
             ping::Failure::Other { error } => {
                 error.downcast_ref::<io::Error>().is_some_and(|error| error.kind() == io::ErrorKind::TimedOut)
             }
@@ -123,7 +127,8 @@ impl BitswapPeer {
         self.is_inbound || is_recent || self.is_chosen.load(Ordering::Relaxed) || !self.wants.is_empty()
     }
 
-    /// Opens a Bitswap stream on the newest connection: an older connection may be left from the peer's last process.
+    /// Opens a Bitswap stream on the newest connection, because an older connection may be a leftover from before the
+    /// peer restarted.
     pub(crate) async fn open(&self) -> Option<Stream> {
         let connection = self.connections.lock().last()?.1.clone();
         let (request, opened) = oneshot::channel();
@@ -132,12 +137,14 @@ impl BitswapPeer {
     }
 }
 
-/// Together with `BLOCKS_MAX`, this is well below the 1,024 wants that Kubo keeps for a peer.
+/// The maximum number of concurrent want-have requests to one peer. Together with `BLOCKS_MAX`, it is well below the
+/// 1,024 wants that Kubo keeps per peer.
 const PRESENCES_MAX: usize = 256;
 
 const BLOCKS_MAX: usize = 128;
 
-/// Helia sends 50 wants at once, each on a separate stream.
+/// The maximum number of concurrent streams from a peer that this node wants nothing from. Helia sends 50 wants at
+/// once, each on a separate stream.
 const STREAMS_MAX: usize = 128;
 
 /// How long a connection stays open after its last use. It is longer than the pause between two requests of a fetch.

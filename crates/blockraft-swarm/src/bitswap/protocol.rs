@@ -1,4 +1,4 @@
-//! Connects Bitswap to libp2p, with a connection handler that passes every stream to the exchange.
+//! Connects Bitswap to libp2p, with a connection handler that passes every stream to the `BitswapExchange`.
 
 use core::convert::Infallible;
 use core::task::{Context, Poll};
@@ -97,5 +97,6 @@ impl ConnectionHandler for BitswapHandler {
 
 pub(crate) const PROTOCOL: StreamProtocol = StreamProtocol::new("/ipfs/bitswap/1.2.0");
 
-/// The timeout for opening a stream. On a slow link, its first bytes are queued behind blocks.
+/// The timeout for opening a stream. It is long because, on a slow link, the stream's first bytes are queued behind
+/// blocks.
 const OPENING_TIME_MAX: Duration = Duration::from_secs(60);

@@ -38,8 +38,8 @@ impl ReceiveBudget {
         Self { blocks_budget, parts_budget: Semaphore::new(PARTS_BUDGET_BYTES), meter }
     }
 
-    /// Reads to the end of the stream, or `length_max` bytes, which must fit in the budget for blocks. Returns the
-    /// bytes with their permit.
+    /// Reads until the stream ends or `length_max` bytes have arrived. `length_max` must fit in the memory budget for
+    /// blocks. Returns the bytes, and the permit that accounts for them.
     ///
     /// Fails with `TimedOut` if the sender is silent, and with `ResourceBusy` if it is so slow that other messages wait
     /// for its memory.
@@ -82,12 +82,13 @@ impl ReceiveBudget {
         }
     }
 
-    /// Waits for `length` bytes of the budget for blocks.
+    /// Reserves `length` bytes of the memory budget for blocks, waiting until they are free.
     pub(crate) async fn reserve(&self, length: usize) -> io::Result<OwnedSemaphorePermit> {
         Arc::clone(&self.blocks_budget).acquire_many_owned(permits(length)).await.map_err(io::Error::other)
     }
 
-    /// Resolves when other messages wait for memory, although this node's link could carry much more.
+    /// Resolves when other messages are waiting for memory while this node's total throughput is far below its peak,
+    /// which means that slow senders are the bottleneck.
     async fn until_blocking_others(&self) {
         loop {
             crowded(&self.blocks_budget).await;

@@ -18,7 +18,8 @@ pub(crate) enum FetchFailure {
     Failed(String),
 }
 
-/// Asks for a block. With [`WantType::Presence`], the block is asked for only after a HAVE.
+/// Requests a block from `peer`. If `first` is [`WantType::Presence`], sends a want-have first, and a want-block only
+/// after the peer responds with HAVE.
 pub(crate) async fn ask(peer: &BitswapPeer, cid: &Cid, first: WantType) -> Result<ReceivedBlock, FetchFailure> {
     for wanted in [first, WantType::Block] {
         match want(peer, cid, wanted).await? {
@@ -50,7 +51,8 @@ async fn want(peer: &BitswapPeer, cid: &Cid, wanted: WantType) -> Result<WantRep
     peer.gone.run_until_cancelled(asking).await.unwrap_or_else(|| Err(failed(CLOSED)))
 }
 
-/// Sends wants and cancels, on a separate stream, which unread blocks can't hold up.
+/// Sends this node's wants and cancels to `peer`. They use their own stream, so that blocks which the peer hasn't read
+/// yet can't delay them.
 pub(crate) async fn send_wants(peer: &BitswapPeer) {
     let mut outbound = OutboundStream::to(peer);
     loop {
@@ -78,7 +80,8 @@ pub(crate) const CLOSED: &str = "closed the connection";
 
 const PRESENCE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The timeout is long, because the first frame takes long on a slow link. Other suppliers are asked much earlier.
+/// How long a peer may stay silent after a want-block. This is long because the first frame is slow to arrive on a slow
+/// link. The fetch asks other suppliers much earlier.
 const BLOCK_TIMEOUT: Duration = Duration::from_secs(30);
 
 const ENTRIES_MAX: usize = 256;

@@ -27,10 +27,10 @@ pub(crate) struct WantResponder {
     lanes: BitswapSendLanes,
 }
 
-/// A want that was looked up.
+/// A peer's want, with the result of looking up its block.
 struct ResolvedWant {
     cid: Bytes,
-    /// `None` for a block that looks absent.
+    /// The wanted block; `None` if this node doesn't have it or doesn't share it.
     shared: Option<SharedBlock>,
 }
 
@@ -40,7 +40,7 @@ struct SharedBlock {
     length: usize,
 }
 
-/// A message whose blocks are yet to be read.
+/// An outgoing message whose blocks have been chosen, but not yet read from the store.
 struct PlannedMessage {
     presences: Vec<BlockPresence>,
     blocks: Vec<(Bytes, Want, SharedBlock)>,
@@ -60,7 +60,8 @@ impl WantResponder {
         Self { share, counters, lanes }
     }
 
-    /// Reads the blocks of the next messages concurrently while a message is sent.
+    /// Responds to the wants of `peer` until a send fails. While one message is sent, the blocks for the next ones are
+    /// read concurrently.
     pub(crate) async fn serve(&self, peer: &Arc<BitswapPeer>) {
         let (ready, mut outgoing) = mpsc::channel(MESSAGES_AHEAD);
         let reading = async {
@@ -77,7 +78,8 @@ impl WantResponder {
             while let Some(Ok(message)) = outbound.idle(async { Some(outgoing.recv().await?.await) }).await {
                 if let Err(error) = self.lanes.carry(peer, message.permit, outbound.send(&message.frame)).await {
                     debug!(peer = %peer.id, %error, "answer_not_sent");
-                    // On a new connection, a peer sends all wants again.
+                    // Mark the peer as stalled, which disconnects it. No want is lost: after reconnecting, the peer
+                    // sends all wants again.
                     return peer.is_stalled.store(true, Ordering::Relaxed);
                 }
                 self.counters.change(|status| {
@@ -95,7 +97,8 @@ impl WantResponder {
         }
     }
 
-    /// Waits for wants, and takes as many as fit. `next` keeps the want that didn't fit.
+    /// Waits for wants, and plans a message with as many responses as fit. The first want that doesn't fit is left in
+    /// `next` for the following message.
     async fn plan(&self, peer: &BitswapPeer, next: &mut Option<ResolvedWant>) -> PlannedMessage {
         loop {
             let mut presences = Vec::new();
@@ -160,7 +163,8 @@ impl WantResponder {
 }
 
 impl PlannedMessage {
-    /// The store checks checksums, and the peer hashes the bytes.
+    /// Reads the planned blocks, and encodes the message. The blocks aren't hashed here, because the store verifies
+    /// their checksums and the peer hashes them.
     async fn read(self, node: Node, peer: Arc<BitswapPeer>, permit: SendPermit) -> OutgoingMessage {
         let batch = node.batch(self.blocks.iter().map(|(.., block)| block.name).collect(), Consistency::Local).await;
         let read = async |slot| batch.as_ref().map_err(Clone::clone)?.read_vouched(slot).await;
@@ -174,18 +178,19 @@ impl PlannedMessage {
     }
 }
 
-/// A block that can't be read gets no response for now, since DONT_HAVE would be false.
+/// Handles a wanted block that couldn't be read: defers the want without responding, since DONT_HAVE would be untrue.
 fn unread(peer: &BitswapPeer, cid: Bytes, want: Want, error: &ReadError) {
     debug!(error = error as &dyn core::error::Error, "wanted_block_unread");
     peer.ledger.defer(cid, want);
 }
 
-/// The bytes of blocks in a message. A longer block has a separate message. Helia waits only 5 s for a whole message.
+/// The maximum total size of the blocks in one message; a larger block is sent alone. It is small because Helia waits
+/// only 5 s for a complete message.
 const MESSAGE_BYTES: usize = 128 << 10;
 
 const MESSAGES_AHEAD: usize = 8;
 
 const RESPONSES_MAX: usize = 256;
 
-/// A block up to this length is sent instead of HAVE.
+/// The maximum size of a block that is sent directly in response to a want-have, instead of HAVE.
 const SMALL_BYTES_MAX: usize = 1_024;

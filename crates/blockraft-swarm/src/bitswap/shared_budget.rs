@@ -1,12 +1,13 @@
-//! The rule for memory that all peers share: a slow peer keeps its part only while nobody else needs it.
+//! Detects contention for a memory budget that all peers share. A slow peer may keep its memory only while no other
+//! peer needs it.
 
 use core::time::Duration;
 
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
 
-/// Resolves when a message has been in transit for a while, and others wait for `budget`. A waiter takes all free
-/// permits, so none being free shows that somebody waits.
+/// Waits for `CROWDED_TIME_MAX`, and then until another task is waiting for `budget`. A waiting task takes all free
+/// permits, so zero free permits indicates contention.
 pub(crate) async fn crowded(budget: &Semaphore) {
     sleep(CROWDED_TIME_MAX).await;
     while budget.available_permits() > 0 {

@@ -15,7 +15,7 @@ use crate::bitswap::message::WantlistEntry;
 #[derive(Debug, Default)]
 pub(crate) struct OutgoingWants {
     state: Mutex<WantsState>,
-    /// Notified when there are [changes](Self::changes).
+    /// Notified when [`changes`](Self::changes) has wants or cancels to send.
     pub(crate) changed: Notify,
 }
 
@@ -28,9 +28,9 @@ struct WantsState {
     /// Whether the peer may have lost the wants that were sent.
     is_lost: bool,
     next_id: u64,
-    /// The newest waiter that got its block.
+    /// The highest id among the waiters that have received their block.
     delivered_id: u64,
-    /// The number of entries sent.
+    /// The number of wantlist entries sent so far, from which the next entry's priority is derived.
     sent: u32,
 }
 
@@ -56,14 +56,14 @@ pub(crate) enum WantReply {
     DontHave,
 }
 
-/// A hashed block, with its share of the memory for received bytes.
+/// A received block that has been hashed, with the permit for the memory that it occupies.
 #[derive(Clone, Debug)]
 pub(crate) struct ReceivedBlock {
     pub(crate) block: Block,
     pub(crate) permit: Option<Arc<OwnedSemaphorePermit>>,
 }
 
-/// A want. Dropping the value before the reply cancels the want.
+/// A want that is waiting for its reply. Dropping the guard before the reply arrives cancels the want.
 pub(crate) struct PendingWantGuard<'a> {
     wants: &'a OutgoingWants,
     cid: Cid,
@@ -71,7 +71,8 @@ pub(crate) struct PendingWantGuard<'a> {
 }
 
 impl OutgoingWants {
-    /// The receiver fails if the want can't be sent.
+    /// Queues a want for `cid`. Returns a guard that cancels it, and a receiver for the reply, which fails if the want
+    /// can't be sent.
     pub(crate) fn add(&self, cid: &Cid, wanted: WantType) -> (PendingWantGuard<'_>, oneshot::Receiver<WantReply>) {
         let (reply, replied) = oneshot::channel();
         let mut state = self.state.lock();
@@ -89,7 +90,7 @@ impl OutgoingWants {
         self.state.lock().waiters.is_empty()
     }
 
-    /// Hands a block to its waiters; false if there are none.
+    /// Passes a received block to the tasks that wait for it. Returns `false` if there are none.
     pub(crate) fn deliver(&self, received: ReceivedBlock) -> bool {
         let mut state = self.state.lock();
         let waiters = state.waiters.remove(received.block.multihash());
@@ -111,7 +112,8 @@ impl OutgoingWants {
         if !rest.is_empty() {
             state.waiters.insert(name, rest);
         } else if is_absent {
-            // Kubo would keep the want, and drops new wants beyond 1,024.
+            // Send a cancel, because Kubo keeps a want after responding with DONT_HAVE, and drops new wants once it has
+            // 1,024.
             state.unsent.push(cid.clone());
             self.changed.notify_one();
         }
@@ -123,13 +125,14 @@ impl OutgoingWants {
         self.changed.notify_one();
     }
 
-    /// Ends all wants without a reply.
+    /// Drops all pending wants, so that their receivers fail.
     pub(crate) fn fail(&self) {
         let mut state = self.state.lock();
         (state.waiters, state.unsent) = Default::default();
     }
 
-    /// The entries to send. Priorities fall, since Kubo serves the highest first.
+    /// Takes the wantlist entries that are due to be sent. Later entries get lower priorities, since Kubo serves the
+    /// highest priority first.
     pub(crate) fn changes(&self) -> Vec<WantlistEntry> {
         let mut state = self.state.lock();
         let mut unsent = core::mem::take(&mut state.unsent);
@@ -153,8 +156,8 @@ impl OutgoingWants {
 }
 
 impl PendingWantGuard<'_> {
-    /// Sends the want again when the peer has responded to much later ones. Kubo forgets a want whose response it
-    /// couldn't send, and a peer that serves other fetches never hits the silence timeout.
+    /// Resends this want whenever the peer has responded to much later ones but not to this one. Kubo forgets a want
+    /// whose response it couldn't send, and the silence timeout doesn't catch that while the peer serves other fetches.
     pub(crate) async fn remind(&self) -> Infallible {
         loop {
             sleep(REMINDER_PERIOD).await;

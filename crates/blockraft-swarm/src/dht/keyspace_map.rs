@@ -1,6 +1,7 @@
-//! The regions of the key space that look-ups have explored, and their peers.
+//! Remembers which regions of the DHT keyspace have been explored by lookups, and the peers found there.
 //!
-//! Once the routing table has over 40 peers, new batches reuse the results of earlier lookups for up to 10 minutes.
+//! Once the routing table has over 40 peers, new batches of announcements reuse the results of earlier lookups for up
+//! to 10 minutes.
 
 use core::time::Duration;
 use std::collections::HashMap;
@@ -11,9 +12,10 @@ use tokio::time::Instant;
 use crate::dht::lookup::ClosestPeers;
 use crate::dht::space::{DhtContact, KeyspacePoint, REPLICAS, by_distance, point_of};
 
-/// The explored parts of the key space, which is divided into cells. A cell has far fewer peers than a look-up finds.
+/// The explored parts of the DHT keyspace, which is divided into equal ranges called cells. A cell contains far fewer
+/// peers than one lookup returns.
 pub(crate) struct KeyspaceMap {
-    /// The first points of cells, sorted.
+    /// The start of each cell that no lookup has covered yet, sorted.
     unexplored: Vec<KeyspacePoint>,
     /// The keys of `peers`, sorted.
     points: Vec<KeyspacePoint>,
@@ -32,7 +34,7 @@ pub(crate) enum PeerStatus {
     Lagging,
 }
 
-/// A cell that needs a look-up.
+/// The start of an unexplored keyspace cell, which needs a lookup.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct KeyspaceGap(KeyspacePoint);
 
@@ -44,8 +46,8 @@ impl Default for KeyspaceMap {
 }
 
 impl KeyspaceMap {
-    /// Whether another sweep may start from this map. In a small DHT, every new server matters, and one lookup finds
-    /// it.
+    /// Whether another sweep may reuse this map. An old map isn't reused. Nor is the map of a small DHT, where every
+    /// new server matters and a single lookup finds it.
     pub(crate) fn is_reusable(&self, table_peers: usize) -> bool {
         self.begun.elapsed() < REUSE_TIME_MAX && table_peers > 2 * REPLICAS
     }
@@ -67,8 +69,8 @@ impl KeyspaceMap {
         }
     }
 
-    /// The closest live peers of a key, and any other peers that are as close. Fails with an unexplored cell that may
-    /// hide a closer peer.
+    /// Returns the peers that should store `key`: the closest live peers, and any other known peers within the same
+    /// distance. Fails with an unexplored cell if that cell may contain a closer peer.
     pub(crate) fn holders(&self, key: KeyspacePoint) -> Result<Vec<&(DhtContact, PeerStatus)>, KeyspaceGap> {
         let mut holders = Vec::new();
         let mut live = 0;
@@ -87,7 +89,7 @@ impl KeyspaceMap {
         }
     }
 
-    /// The known peers closest to a gap, at which its lookup can begin.
+    /// Returns the known peers closest to an unexplored cell, as starting points for its lookup.
     pub(crate) fn hints(&self, gap: KeyspaceGap) -> Vec<DhtContact> {
         self.around(gap.0).take(REPLICAS).map(|(contact, _)| contact.clone()).collect()
     }
@@ -98,8 +100,8 @@ impl KeyspaceMap {
 }
 
 impl KeyspaceGap {
-    /// Finds a key whose hash lies in the cell, by brute force, since peers hash the key of a request. The key has the
-    /// form of a peer id, which some peers require.
+    /// Finds a key that hashes into this cell. This takes brute force, since a request contains a key and peers hash it
+    /// themselves. The key has the form of a peer id, which some peers require.
     pub(crate) fn key(self) -> Vec<u8> {
         let mut key = [&[0x12, 32][..], &[0; 32]].concat();
         let (last, by_cell) = &mut *KEY_ATTEMPTS.lock();
@@ -117,13 +119,13 @@ impl KeyspaceGap {
     }
 }
 
-/// The last counter value tried, and for each cell the first value that hashed into it, or zero. Finding a cell's key
-/// takes thousands of attempts, so none is repeated.
+/// A cache for `KeyspaceGap::key`: the last counter value tried, and for each cell the first value that hashed into it,
+/// or zero. Finding a key for a cell takes thousands of hashes, so no value is tried twice.
 static KEY_ATTEMPTS: Mutex<(u32, [u32; CELLS])> = Mutex::new((0, [0; CELLS]));
 
 const REUSE_TIME_MAX: Duration = Duration::from_secs(600);
 
 const CELLS: usize = 1 << (KeyspacePoint::BITS - CELL_BITS);
 
-/// The bits in which the points of a cell differ. That makes 8,192 cells.
+/// The number of low bits that vary within one keyspace cell. The remaining 13 bits give 8,192 cells.
 const CELL_BITS: u32 = 51;

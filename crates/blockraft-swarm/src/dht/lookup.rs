@@ -16,8 +16,8 @@ use tokio::time::Instant;
 use crate::dht::space::{DhtContact, KeyspacePoint, REPLICAS};
 use crate::dht::table::RoutingTable;
 
-/// One lookup. A peer that the routing table marks as late is still asked, so a wrong mark is removed by its next
-/// timely response.
+/// The state of one DHT lookup. It also queries peers that the routing table marks as late, so that a timely response
+/// can clear a wrong mark.
 pub(crate) struct DhtLookup {
     target: KeyspacePoint,
     /// The known peers, keyed by their distance from the target.
@@ -30,9 +30,10 @@ pub(crate) struct DhtLookup {
 
 struct LookupCandidate {
     contact: DhtContact,
-    /// The peer that returned this candidate, if only one did.
+    /// The only peer whose response listed this candidate; `None` if the candidate has another source too, or came from
+    /// the routing table.
     witness: Option<PeerId>,
-    /// When the last request began; `None` while an address is untried.
+    /// When the last request to this peer was sent; `None` if the peer has an address that hasn't been tried yet.
     asked: Option<Instant>,
     /// The number of requests to this peer that are in flight.
     open: usize,
@@ -48,16 +49,17 @@ pub(crate) enum LookupAction {
     End,
 }
 
-/// The peers around a target.
+/// The result of a lookup: the peers closest to its target.
 pub(crate) struct ClosestPeers {
     pub(crate) target: KeyspacePoint,
     /// The closest peers that have responded.
     pub(crate) live: Vec<DhtContact>,
-    /// The peers in the same range that may still respond, followed by those that failed.
+    /// The peers that are as close as those in `live` but haven't responded: first those with a pending request, then
+    /// those that failed.
     pub(crate) late: Vec<DhtContact>,
-    /// The lookup has found every peer up to this distance.
+    /// The distance from the target within which the lookup has found every peer.
     pub(crate) radius: u64,
-    /// Most of the closest peers haven't responded, so an outage may have cut the lookup short.
+    /// Whether most of the closest peers failed to respond, which suggests that an outage cut the lookup short.
     pub(crate) is_doubtful: bool,
 }
 
@@ -75,7 +77,8 @@ impl DhtLookup {
         let response_timeout = self.response_timeout(table);
         let (mut counted, mut young, mut unasked, mut wake) = (0, 0, None, None::<Instant>);
         for peer in self.candidates.values_mut() {
-            // Until the first response, every known peer is worth asking.
+            // Stop at the deadline, or after the `REPLICAS` closest peers. Before the first response, consider every
+            // known peer.
             if self.end <= now || (counted >= REPLICAS && response_timeout.is_some()) {
                 break;
             }
@@ -103,7 +106,8 @@ impl DhtLookup {
         }
     }
 
-    /// Adds the peers from a response, or with `None`, records that the request failed.
+    /// Handles the result of a request to the peer `from`: adds the `closer` peers that it returned, or records a
+    /// failure if `closer` is `None`.
     pub(crate) fn take(&mut self, from: KeyspacePoint, closer: Option<&[DhtContact]>) {
         let Some(peer) = self.candidates.get_mut(&(from ^ self.target)) else { return };
         peer.open -= 1;
@@ -127,7 +131,7 @@ impl DhtLookup {
         let is_real =
             |peer: &LookupCandidate| peer.has_responded || peer.witness.is_none_or(|id| !misleading.contains(&id));
         let real = || self.candidates.iter().filter(|(_, peer)| is_real(peer));
-        // Dead peers count, since they take up entries in the responses.
+        // Include dead peers when computing the radius, since they too take up entries in the responses.
         let radius = real().nth(REPLICAS - 1).map_or(u64::MAX, |(distance, _)| *distance);
         let mut live = Vec::new();
         let mut late = Vec::new();
@@ -176,8 +180,8 @@ impl DhtLookup {
         Some((3 * median).max(if is_minority { 3 * RESPONSE_TIMEOUT_MIN } else { RESPONSE_TIMEOUT_MIN }))
     }
 
-    /// The peers that were the only source of many unresponsive peers. Empty if that is true of most peers that
-    /// responded.
+    /// Returns the peers that were the only source of more than `UNHEARD_MAX` unresponsive candidates. Returns none if
+    /// that applies to most of the peers that responded.
     fn misleading(&self) -> HashSet<PeerId> {
         let mut counts = HashMap::<PeerId, usize>::new();
         let unheard = self.candidates.values().filter(|peer| peer.asked.is_some() && !peer.has_responded);
@@ -201,12 +205,13 @@ impl LookupCandidate {
 
 pub(crate) const RESPONSE_TIMEOUT_MIN: Duration = Duration::from_secs(1);
 
-/// The most requests to the closest peers that were sent within the last [`REQUEST_STAGGER`].
+/// The maximum number of concurrent requests to the closest peers. Only requests sent within the last
+/// [`REQUEST_STAGGER`] count.
 const CONCURRENCY_MAX: usize = 10;
 
 const REQUEST_STAGGER: Duration = Duration::from_millis(300);
 
-/// The most requests in one lookup, which is more than the routing table has peers.
+/// The maximum number of requests in one lookup. It exceeds the number of peers in the routing table.
 const REQUESTS_MAX: usize = 640;
 
 const TIME_MAX: Duration = Duration::from_secs(30);

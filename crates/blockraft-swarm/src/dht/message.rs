@@ -41,7 +41,7 @@ pub(crate) struct PeerEntry {
     addresses: Vec<Vec<u8>>,
 }
 
-/// The bounded part of a peer's message that this node uses.
+/// The fields of a peer's DHT response that this node uses, with the lists truncated to a fixed length.
 #[derive(Debug)]
 pub(crate) struct DhtResponse {
     pub(crate) kind: i32,
@@ -85,7 +85,8 @@ impl PeerEntry {
 }
 
 impl DhtResponse {
-    /// Reads a message, or the head of a long one: Kubo sends all providers of a key, after the other fields.
+    /// Reads one response. Of a long one, only the first `HEAD_BYTES` are read: Kubo sends all providers of a key, but
+    /// after the other fields.
     pub(crate) async fn read(stream: &mut (impl AsyncRead + Unpin)) -> Option<Self> {
         let mut prefix = Vec::new();
         let mut byte = [0x80];
@@ -102,13 +103,13 @@ impl DhtResponse {
             return None;
         }
         let mut all: Vec<_> = message.providers.iter().flat_map(PeerEntry::providers).collect();
-        // Public addresses come first, and then private ones.
+        // Sort providers with public addresses first, then those with private addresses, and those without any last.
         all.sort_by_cached_key(|provider| {
             let has_no_address = matches!(provider, Provider::Peer(_, addresses) if addresses.is_empty());
             (has_no_address, !provider.is_dialable(&DialFilter::default()))
         });
         let providers = all.iter().take(REPLICAS + 1).cloned().collect();
-        // Kubo returns the requested peer in addition to the closest ones.
+        // Allow one extra entry, because Kubo returns the requested peer in addition to the closest ones.
         let closer = message.closer.iter().filter_map(PeerEntry::contact).take(REPLICAS + 1).collect();
         Some(Self { kind: message.kind, value: message.record.map(|record| record.value), closer, providers })
     }

@@ -1,4 +1,4 @@
-//! Requests to the peers of the DHT: to one, to several, and along a look-up.
+//! Sends DHT requests: to one peer, to several at once, or iteratively in a lookup.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -34,7 +34,8 @@ impl SwarmHost {
                     continue;
                 }
                 LookupAction::Wait(until) => timeout_at(until, open.next()).await.ok().flatten(),
-                // If this node was delayed, responses that look overdue may have arrived already.
+                // Check for a ready response before ending: if this task was delayed, responses that seem overdue may
+                // already have arrived.
                 LookupAction::End => match open.next().now_or_never().flatten() {
                     None => break,
                     result => result,
@@ -53,7 +54,7 @@ impl SwarmHost {
         let begun = Instant::now();
         let asking = async { exchange(&mut self.open(&contact).await?.0, &request.framed(), request.kind).await };
         let response = timeout(REQUEST_TIME_MAX, asking).await.ok().flatten();
-        // Only a successful outgoing dial proves that an address works.
+        // Put the dialled address first, since only a successful outgoing dial proves that an address works.
         if let Some(dialled) = self.exchange.peer(contact.id).filter(|peer| !peer.is_inbound) {
             let proven = without_id(&dialled.address);
             contact.addresses.retain(|address| *address != proven);
@@ -78,8 +79,8 @@ impl SwarmHost {
         streams.open(contact.id).await
     }
 
-    /// Collects the successful results of requests to several peers. Once half have succeeded, the others get the same
-    /// time again.
+    /// Collects the successful results of requests to several peers. Once half have succeeded, waits for the rest as
+    /// long as that took, but at least `RESPONSE_TIMEOUT_MIN`.
     pub(crate) async fn gather<T: Send + 'static>(
         &self,
         mut open: FuturesUnordered<impl Future<Output = Option<T>> + Send + 'static>,
@@ -97,7 +98,8 @@ impl SwarmHost {
         successes
     }
 
-    /// Lets requests that nobody waits for finish in the background, if there are enough permits.
+    /// Lets the requests in `open` finish in the background, or drops them if too many background requests are already
+    /// running.
     pub(crate) fn leave_running(&self, open: FuturesUnordered<impl Future<Output: Send> + Send + 'static>) {
         if let Ok(permits) = Arc::clone(&self.unawaited).try_acquire_many_owned(open.len() as u32) {
             self.tasks.spawn(open.fold(permits, |mut permits, _| {

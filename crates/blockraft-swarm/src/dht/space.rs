@@ -3,7 +3,7 @@
 use blockraft_blocks::{HashCode, Multihash};
 use libp2p::{Multiaddr, PeerId};
 
-/// The first 64 bits of a key's SHA-256.
+/// A position in the DHT keyspace: the first 64 bits of a key's SHA-256 hash.
 pub(crate) type KeyspacePoint = u64;
 
 pub(crate) fn point_of(key: &[u8]) -> KeyspacePoint {
@@ -39,5 +39,5 @@ pub(crate) fn by_distance(sorted: &[KeyspacePoint], target: KeyspacePoint) -> im
     })
 }
 
-/// The number of peers that store a record, and that a response lists.
+/// Kademlia's k: the number of peers that store each record, and the number of closer peers in a response.
 pub(crate) const REPLICAS: usize = 20;

@@ -126,7 +126,8 @@ impl ConnectionHandler for DhtHandler {
         self.kept.is_some()
     }
 
-    /// Needs no timer to release an idle connection, because pings cause a poll every few seconds.
+    /// Opens requested streams, and stops keeping an idle connection alive. That needs no timer, because pings cause a
+    /// poll every few seconds.
     fn poll(
         &mut self,
         context: &mut Context<'_>,
@@ -163,10 +164,11 @@ impl Drop for DhtHandler {
     }
 }
 
-/// The most concurrent streams per connection. rust-libp2p servers accept 32.
+/// The maximum number of concurrent DHT streams per connection. rust-libp2p servers accept 32.
 const STREAMS_MAX: usize = 28;
 
 const KEPT_MAX: usize = 256;
 
-/// Kubo limits the rate of new connections from one address, which several members may share.
+/// How long a DHT connection stays open after its last use. Reusing it matters because Kubo limits the rate of new
+/// connections per IP address, which several members may share.
 const KEPT_AFTER_USE: Duration = Duration::from_secs(300);

@@ -1,8 +1,9 @@
 //! A sweep announces many keys in key space order, so that one lookup serves all keys of a region.
 //!
-//! Each key goes to the 20 closest peers that respond. A sweep waits for a slow peer twice as long as half of the peers
-//! took, and at least 1 s longer. Then it also sends the keys to the next closest peer. If most peers near a key don't
-//! respond, it repeats the lookup up to twice, or the delivery once, before it uses more distant peers.
+//! Each key goes to the 20 closest peers that respond. Once half of them have accepted the records, the sweep waits as
+//! long again for the rest, and at least 1 s. It then also sends a slow peer's keys to the next closest peer. If most
+//! peers near a key don't respond, it repeats the lookup up to twice, or the delivery once, before it uses more distant
+//! peers.
 
 use core::mem::{replace, take};
 use core::time::Duration;
@@ -27,17 +28,17 @@ use crate::host::SwarmHost;
 pub(crate) struct ProvideSweep {
     host: SwarmHost,
     provider: PeerEntry,
-    /// Shared with other sweeps, which may change it at any time.
+    /// The explored keyspace and its peers. Concurrent sweeps share this map, and may change it at any time.
     keyspace: Arc<Mutex<KeyspaceMap>>,
 }
 
 type SweepKey = (KeyspacePoint, Multihash);
 
-/// The keys for one peer.
+/// The provider records to send to one peer.
 struct ProvideBatch {
     to: DhtContact,
     status: PeerStatus,
-    /// Framed messages, which all holders of a key share.
+    /// The encoded `ADD_PROVIDER` messages. All peers that receive a key share the same buffer.
     records: Vec<Bytes>,
 }
 
@@ -51,7 +52,8 @@ impl ProvideSweep {
     pub(crate) async fn run(&self, names: Vec<Multihash>, count: impl Fn(Vec<KeyspacePoint>)) -> HashSet<Multihash> {
         let mut keys: Vec<SweepKey> = names.iter().map(|name| (point_of(name.as_bytes()), *name)).collect();
         keys.sort_unstable();
-        // The first lookup runs alone, because in a small DHT it serves all lanes.
+        // Run the first lookup before splitting the keys into concurrent ranges, because in a small DHT it covers all
+        // of them.
         let Some((first, _)) = keys.first() else { return HashSet::new() };
         if self.explore(*first).await.is_none() {
             return names.into_iter().collect();
@@ -60,7 +62,8 @@ impl ProvideSweep {
         join_all(lanes).await.into_iter().flatten().map(|(_, name)| *name).collect()
     }
 
-    /// Announces one part of the keys. Returns the keys that are left if peers stop responding.
+    /// Announces one contiguous range of the sorted keys. If peers stop responding, returns the keys that weren't
+    /// announced.
     async fn lane<'a>(&self, mut keys: &'a [SweepKey], count: &impl Fn(Vec<KeyspacePoint>)) -> &'a [SweepKey] {
         while let Some((first, _)) = keys.first()
             && self.explore(*first).await.is_some()
@@ -76,7 +79,7 @@ impl ProvideSweep {
         keys
     }
 
-    /// Runs lookups until no unexplored cell is left around a key.
+    /// Runs lookups until the peers closest to `key` are known. Returns `None` if no peer responds.
     async fn explore(&self, key: KeyspacePoint) -> Option<()> {
         loop {
             let Some(gap) = self.keyspace.lock().holders(key).err() else { return Some(()) };
@@ -92,7 +95,8 @@ impl ProvideSweep {
         }
     }
 
-    /// A peer that fails or lags is replaced by the next closest, as long as the DHT has one.
+    /// Sends provider records for `keys` to their closest peers. A peer that fails or is slow is replaced by the next
+    /// closest one, if any. Returns `None` if no peer accepted a record, or if the DHT stopped responding.
     async fn announce(&self, keys: &[SweepKey]) -> Option<()> {
         let mut sent = HashSet::new();
         let mut is_taken = false;
@@ -118,7 +122,8 @@ impl ProvideSweep {
                 is_taken = true;
             }
             if lagging.is_empty() {
-                // A short outage may have broken these deliveries, and have ended before their replacements.
+                // Retry the failed deliveries in the background: a short outage may have broken them, and ended before
+                // the replacement peers were contacted.
                 if has_blamed {
                     let again = take(&mut *failed.lock()).into_iter();
                     let again = again.map(|batch| batch.deliver(self.host.clone(), Arc::default()).boxed());
@@ -126,7 +131,8 @@ impl ProvideSweep {
                 }
                 return is_taken.then_some(());
             }
-            // If most fail, the cause is probably this node's link. Peers are blamed only if they fail again once it works.
+            // If most deliveries fail, the cause is probably this node's link. Test it with a lookup and retry once,
+            // and only then mark the peers as lagging.
             if asked < 2 * lagging.len() {
                 self.host.look_up(DhtMessage::new(FIND_NODE, &self.host.id.to_bytes()), Vec::new(), drop).await?;
                 if !replace(&mut has_repeated, true) {
@@ -140,8 +146,8 @@ impl ProvideSweep {
         }
     }
 
-    /// The records that haven't been sent to the keys' closest peers yet, grouped by peer. `sent` holds the pairs of a
-    /// peer and a key's index that were already sent.
+    /// Builds the provider records that haven't been sent to the keys' closest peers yet, grouped by peer. `sent`
+    /// tracks the (peer, key index) pairs that were already sent.
     async fn batches(
         &self,
         keys: &[SweepKey],
@@ -198,7 +204,8 @@ impl ProvideBatch {
 /// The number of key space ranges that are announced concurrently.
 const LANES: usize = 8;
 
-/// An outage can spoil one lookup when it begins, and one when it ends.
+/// How many times a lookup is repeated at most if most of the closest peers didn't respond. An outage can spoil two
+/// lookups: one at its start and one at its end.
 const REPEATED_LOOKUPS_MAX: usize = 2;
 
 const REGION_KEYS_MAX: usize = 1_024;

@@ -9,16 +9,17 @@ use tokio::time::Instant;
 use crate::address::PeerAddress;
 use crate::dht::space::{DhtContact, KeyspacePoint, REPLICAS, point_of};
 
-/// A peer is removed only to make space for one that has responded. So a failure of this node's link removes no peer.
+/// The Kademlia routing table. A peer is evicted only to make space for one that has responded, so an outage of this
+/// node's link doesn't empty the table.
 #[derive(Debug)]
 pub(crate) struct RoutingTable {
     pub(crate) id: PeerId,
     point: KeyspacePoint,
-    /// Configured and remembered peers.
+    /// The bootstrap peers: those from the settings, and those saved by the previous run.
     seeds: VecDeque<PeerAddress>,
     /// The peers, grouped by the number of leading bits that they share with this node.
     buckets: [Vec<RoutingEntry>; BUCKETS],
-    /// Peers that kept a look-up waiting while others responded.
+    /// The peers that timed out in a lookup while others responded. Lookups don't wait for them.
     pub(crate) late: ExpiringPeerSet,
     /// Peers that returned many unresponsive peers which no other peer knows.
     pub(crate) misleading: ExpiringPeerSet,
@@ -30,7 +31,7 @@ struct RoutingEntry {
     has_failed: bool,
 }
 
-/// A set of peers, each for [`MARK_TIME`].
+/// A set of peers whose entries expire after [`MARK_TIME`].
 #[derive(Debug, Default)]
 pub(crate) struct ExpiringPeerSet(HashMap<PeerId, Instant>);
 
@@ -46,7 +47,8 @@ impl RoutingTable {
         self.seeds.drain(..self.seeds.len().saturating_sub(SEEDS_MAX));
     }
 
-    /// A peer may come several times, with different addresses.
+    /// Iterates over the peers in the table, and then the bootstrap peers. A peer may appear several times, with
+    /// different addresses.
     pub(crate) fn contacts(&self) -> impl Iterator<Item = DhtContact> {
         let seeds = self.seeds.iter().map(|seed| DhtContact::new(seed.peer, seed.address.iter().cloned().collect()));
         self.buckets.iter().flatten().map(|entry| entry.contact.clone()).chain(seeds)
@@ -57,7 +59,7 @@ impl RoutingTable {
         self.buckets.iter().flatten().filter(|entry| !entry.has_failed).map(|entry| &entry.contact)
     }
 
-    /// The seeds for the next start.
+    /// Returns the responsive peers, to be saved as bootstrap peers for the next start.
     pub(crate) fn remembered(&self) -> Vec<PeerAddress> {
         self.responsive()
             .map(|known| PeerAddress { peer: known.id, address: known.addresses.first().cloned() })
@@ -91,7 +93,7 @@ impl ExpiringPeerSet {
         self.0.get(&peer).is_some_and(|since| since.elapsed() < MARK_TIME)
     }
 
-    /// Doesn't extend the time of a peer that is already in the set, so that every peer is eventually retried.
+    /// Adds a peer. An existing entry's expiry isn't extended, so that every peer is eventually retried.
     pub(crate) fn insert(&mut self, peer: PeerId) {
         if self.0.len() >= MARKS_MAX {
             self.0.clear();

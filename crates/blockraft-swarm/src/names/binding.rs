@@ -1,4 +1,5 @@
-//! Which reference is published under a name. The record is itself a reference, `blockraft/name/PEER_ID`.
+//! Bindings, which say which catalog reference is published under an IPNS name. Each binding is itself stored as the
+//! reference `blockraft/name/PEER_ID`.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -14,12 +15,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::names::record::{IpnsRecord, SignedRecord, validity};
 
-/// A restore raises the offset, so `backup/names.rs` in `blockraft-server` depends on these fields and their order.
+/// Binds an IPNS name to the reference that it publishes.
+///
+/// `backup/names.rs` in `blockraft-server` depends on these fields and their order, because a restore raises `offset`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct NameBinding {
-    /// At most [`REFERENCE_BYTES_MAX`].
+    /// The name of the published reference, at most [`REFERENCE_BYTES_MAX`] bytes long.
     pub(crate) reference: String,
-    /// Added to a log index to give the sequence of a record. The offset grows while the name is published.
+    /// Added to a log index to give the IPNS record's sequence number. It only increases while the name is published.
     pub(crate) offset: u64,
     pub(crate) lifetime_seconds: u32,
     pub(crate) ttl_seconds: u32,
@@ -27,18 +30,19 @@ pub(crate) struct NameBinding {
     pub(crate) is_of_member: bool,
 }
 
-/// A binding, and the log index of the last change.
+/// An IPNS name's binding, and the log index at which the binding last changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct IndexedNameBinding {
     pub(crate) binding: NameBinding,
     index: u64,
 }
 
-/// The current value of a name.
+/// The path and sequence number that an IPNS name's record should currently have.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct CurrentNameValue {
     pub(crate) value: String,
-    /// Grows with every change of the binding or its reference, and is the same at all members.
+    /// The IPNS sequence number. It increases with every change of the binding or its reference, and is the same on all
+    /// members.
     pub(crate) sequence: u64,
 }
 
@@ -52,7 +56,8 @@ impl IndexedNameBinding {
         references_by_id(node, PREFIX, consistency, Self::of).await
     }
 
-    /// Reads the reference, in a replica that is at least as new as the binding.
+    /// Computes the name's current value from the bound reference. A local read suffices, since the local catalog is at
+    /// least as new as the binding.
     pub(crate) async fn current(&self, node: &Node) -> Result<CurrentNameValue, SwarmError> {
         let Reference { target, set, .. } = self.binding.read_reference(node, Consistency::Local).await?;
         let sequence = self.index.max(set.index.0).saturating_add(self.binding.offset);
@@ -65,7 +70,8 @@ impl IndexedNameBinding {
 }
 
 impl NameBinding {
-    /// Sets or removes the binding of a name; false if the binding isn't as expected.
+    /// Sets or removes the binding of an IPNS name by compare-and-swap. Returns `false` if the current binding isn't
+    /// `expected`.
     pub(crate) async fn change(
         node: &Node,
         name: PeerId,
@@ -90,7 +96,7 @@ impl NameBinding {
         found.ok_or_else(absent)
     }
 
-    /// A record whose lifetime begins at `time`.
+    /// Signs an IPNS record for `current`, whose lifetime begins at `time`.
     pub(crate) fn sign(
         &self,
         current: CurrentNameValue,
@@ -115,7 +121,8 @@ impl NameBinding {
     }
 }
 
-/// The references named `PREFIX` and a peer id, as far as `read` understands them.
+/// Lists the references whose names are `prefix` followed by a peer id, decoded with `read`. Skips those that `read`
+/// can't decode.
 pub(crate) async fn references_by_id<T>(
     node: &Node,
     prefix: &str,
@@ -143,7 +150,8 @@ fn label(name: PeerId) -> Label {
 
 const PREFIX: &str = ReservedReferenceKind::IpnsName.prefix();
 
-/// The longest name of a bound reference. The binding's numeric fields take the rest of the catalog record.
+/// The maximum length in bytes of a published reference's name. The binding's numeric fields take the rest of the
+/// catalog record.
 pub(crate) const REFERENCE_BYTES_MAX: usize = 100;
 
 const PAGE: usize = 1_000;

@@ -1,4 +1,5 @@
-//! Ensures that a name belongs to only one key, through the reference `blockraft/key/claim`.
+//! Keeps IPNS key names unique across the cluster, by recording the latest claim of a name in the reference
+//! `blockraft/key/claim`.
 //!
 //! A compare-and-swap covers one reference, but a name must be unique among all [`KeyRecord`]s. So a member reads the
 //! last claim, checks that no live record has the name, and replaces that claim with its own. This fails if any name
@@ -15,18 +16,20 @@ use serde::{Deserialize, Serialize};
 use crate::names::key_record::{KeyRecord, StoredKeyRecord};
 use crate::names::keys::name_taken;
 
-/// The order of the fields is part of the format.
+/// A member's request to give a name to an IPNS key. The field order is part of the stored format.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct KeyClaim {
     /// The key's peer id, in binary form.
     pub(crate) id: Vec<u8>,
     pub(crate) name: String,
-    /// The log index of the key's record, or 0 without one. The claim expires with the record's next change.
+    /// The log index at which the key's record last changed, or 0 if it has no record. The claim expires when the
+    /// record changes again.
     pub(crate) index: u64,
 }
 
 impl KeyClaim {
-    /// Changes the key's record from `before` to a live one with this name. Afterwards, this node's catalog has it.
+    /// Claims `name` for the key `id`, changing its record from `before` to a live record with that name. On success,
+    /// the local catalog has the new record.
     ///
     /// An error of the kind `Invalid` means that another key has the name, and that the record is unchanged.
     pub(crate) async fn claim(
@@ -52,7 +55,8 @@ impl KeyClaim {
         Err(Failed.because("keys are being changed concurrently: see `blockraft key list`, and try again"))
     }
 
-    /// Removes a key's record. An expired claim first replaces the last one, which may expect the key to have no record.
+    /// Removes a key's record. First replaces the last claim with an already expired one, because a claim that expects
+    /// the key to have no record would otherwise become valid again.
     pub(crate) async fn remove_record(node: &Node, id: PeerId, record: &KeyRecord) -> Result<(), SwarmError> {
         let last = Self::apply_last(node).await?;
         Self { id: id.to_bytes(), name: record.name.clone(), index: u64::MAX }.replace(node, last).await?;
@@ -60,7 +64,8 @@ impl KeyClaim {
         KeyRecord::read(node, id, Consistency::Linearizable).await.map(drop)
     }
 
-    /// Applies a claim that its member has left unfinished. Needs no quorum if `consistency` shows none.
+    /// Completes a claim that the claiming member left unfinished. Needs no quorum unless a read with `consistency`
+    /// needs one, or finds such a claim.
     pub(crate) async fn finish(node: &Node, consistency: Consistency) -> Result<(), SwarmError> {
         if Self::pending(node, read(node, consistency).await?.as_ref()).await?.is_some() {
             Self::apply_last(node).await?;
@@ -68,7 +73,7 @@ impl KeyClaim {
         Ok(())
     }
 
-    /// Does nothing unless `last` still is the last claim.
+    /// Stores this claim by compare-and-swap. Does nothing if the stored claim is no longer `last`.
     pub(crate) async fn replace(&self, node: &Node, last: Option<ReferenceTarget>) -> Result<(), SwarmError> {
         let target = Some(ReferenceTarget::of_record(self).map_err(|error| Failed.from_error(&error))?);
         match node.change_reference(ReferenceChange { name: label(), expected: last, target }).await {
@@ -77,7 +82,8 @@ impl KeyClaim {
         }
     }
 
-    /// Returns the last claim, which has expired by then.
+    /// Applies the last claim to its key's record if it is still pending, and returns the claim, which has then
+    /// expired.
     async fn apply_last(node: &Node) -> Result<Option<ReferenceTarget>, SwarmError> {
         let last = read(node, Consistency::Linearizable).await?;
         if let Some((id, before, after)) = Self::pending(node, last.as_ref()).await? {
@@ -86,7 +92,8 @@ impl KeyClaim {
         Ok(last)
     }
 
-    /// The key of a claim that hasn't expired, with its present and its claimed record.
+    /// If `claim` hasn't expired, returns its key's id, the key's current record, and the record that the claim asks
+    /// for.
     async fn pending(
         node: &Node,
         claim: Option<&ReferenceTarget>,
@@ -109,7 +116,7 @@ fn label() -> Label {
         .expect("the label is within the length limit")
 }
 
-/// An attempt fails only if another member's claim succeeds.
+/// The maximum number of attempts to claim a name. An attempt fails only if another member's claim succeeds.
 const ATTEMPTS_MAX: usize = 32;
 
 #[cfg(test)]

@@ -10,16 +10,16 @@ use rustls::pki_types::pem::PemObject;
 
 use crate::address::ipns_name;
 
-/// The IPNS name of a private key, in base 36.
+/// Returns the IPNS name of a private key, in base 36.
 ///
 /// # Errors
 ///
-/// The bytes are no key that [`Swarm::add_key`](blockraft_node::swarm::Swarm::add_key) takes.
+/// The bytes aren't a key that [`Swarm::add_key`](blockraft_node::swarm::Swarm::add_key) accepts.
 pub fn ipns_name_of(private_key: &[u8]) -> Result<String, SwarmError> {
     decode(private_key).map(|(key, _)| ipns_name(key.public().to_peer_id()))
 }
 
-/// A key of any format, and its bytes as `ipfs key export` writes them.
+/// Parses a private key in any supported format. Also returns it in the encoding of `ipfs key export`.
 pub(crate) fn decode(bytes: &[u8]) -> Result<(Keypair, Vec<u8>), SwarmError> {
     let usual = of_pem(bytes).or_else(|| of_protobuf(bytes));
     let key = usual.and_then(|usual| Some((Keypair::from_protobuf_encoding(&usual).ok()?, usual)));
@@ -36,7 +36,7 @@ struct KeyEnvelope {
 
 fn of_protobuf(bytes: &[u8]) -> Option<Vec<u8>> {
     let mut key = KeyEnvelope::decode(bytes).ok()?;
-    // An older form has the public half twice.
+    // An older Ed25519 encoding repeats the public key at the end; drop the copy.
     if key.kind == KIND_ED25519 && key.data.get(32..64) == key.data.get(64..) {
         key.data.truncate(64);
     }
@@ -60,7 +60,8 @@ fn of_pem(bytes: &[u8]) -> Option<Vec<u8>> {
             return Keypair::ed25519_from_bytes(field(der, OCTET_STRING)?.to_vec()).ok()?.to_protobuf_encoding().ok();
         }
         SECP256K1 => (KIND_SECP256K1, scalar()?.to_vec()),
-        // SEC 1 with the curve's name, which Kubo needs and PKCS #8 keeps outside.
+        // Rebuild the key in SEC 1 form with the curve's OID included. Kubo requires the OID there, but PKCS #8 stores
+        // it outside that structure.
         P256 => {
             (KIND_ECDSA, [&[SEQUENCE, 49, 2, 1, 1, OCTET_STRING, 32][..], scalar()?, &[PARAMETERS, 10], P256].concat())
         }
@@ -97,13 +98,13 @@ const OCTET_STRING: u8 = 0x04;
 const SEQUENCE: u8 = 0x30;
 const PARAMETERS: u8 = 0xa0;
 
-/// 1.2.840.113549.1.1.1, and empty parameters.
+/// The DER encoding of the RSA algorithm identifier: OID 1.2.840.113549.1.1.1, and NULL parameters.
 const RSA: &[u8] = b"\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x01\x01\x05\x00";
-/// 1.3.101.112
+/// The DER encoding of the Ed25519 OID, 1.3.101.112.
 const ED25519: &[u8] = b"\x06\x03\x2b\x65\x70";
-/// 1.2.840.10045.2.1, in front of a curve.
+/// The DER encoding of the elliptic curve key OID, 1.2.840.10045.2.1, which precedes the OID of the curve.
 const ELLIPTIC_CURVE: &[u8] = b"\x06\x07\x2a\x86\x48\xce\x3d\x02\x01";
-/// 1.2.840.10045.3.1.7
+/// The DER encoding of the P-256 curve's OID, 1.2.840.10045.3.1.7.
 const P256: &[u8] = b"\x06\x08\x2a\x86\x48\xce\x3d\x03\x01\x07";
-/// 1.3.132.0.10
+/// The DER encoding of the secp256k1 curve's OID, 1.3.132.0.10.
 const SECP256K1: &[u8] = b"\x06\x05\x2b\x81\x04\x00\x0a";

@@ -11,7 +11,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::names::binding::references_by_id;
 
-/// The order of the fields is part of the format. `node/swarm.rs` in `blockraft-node` reads it too.
+/// The name and deletion state of an IPNS key. The field order is part of the stored format, which `node/swarm.rs` in
+/// `blockraft-node` also reads.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct KeyRecord {
     /// The key's name, or its last name before the deletion.
@@ -19,7 +20,7 @@ pub(crate) struct KeyRecord {
     pub(crate) is_deleted: bool,
 }
 
-/// A record as the catalog has it.
+/// A key record as read from the catalog, with its previous value and log index.
 #[derive(Clone, Debug)]
 pub(crate) struct StoredKeyRecord {
     pub(crate) record: KeyRecord,
@@ -49,7 +50,7 @@ impl KeyRecord {
         references_by_id(node, ReservedReferenceKind::IpnsKey.prefix(), consistency, StoredKeyRecord::of).await
     }
 
-    /// Makes this the key's record. Afterwards, this node's catalog has it.
+    /// Stores `self` as the record of the key `id`. On success, the local catalog has the new record.
     pub(crate) async fn set(&self, node: &Node, id: PeerId) -> Result<(), SwarmError> {
         for _ in 0..ATTEMPTS_MAX {
             let before = Self::read(node, id, Consistency::Linearizable).await?;
@@ -61,7 +62,7 @@ impl KeyRecord {
         Err(Failed.because("this key is being changed concurrently: try again"))
     }
 
-    /// Sets or removes a record. Does nothing if the record isn't as expected.
+    /// Sets or removes a key's record by compare-and-swap. Does nothing if the current record isn't `expected`.
     pub(crate) async fn change(
         node: &Node,
         id: PeerId,

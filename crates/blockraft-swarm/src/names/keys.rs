@@ -1,4 +1,4 @@
-//! The private keys of a node: one file each, in the form of `ipfs key export`. All calls wait for the disk.
+//! Stores a node's private keys, one file each, in the format of `ipfs key export`. All calls block on disk I/O.
 
 use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;
@@ -24,7 +24,8 @@ use crate::names::key_format::decode;
 #[derive(Debug)]
 pub(crate) struct KeyStore {
     dir: PathBuf,
-    /// Held during a change. Caches the public keys by name, so that storing a key doesn't read all the others.
+    /// Caches the public keys by name, so that storing a key doesn't read all the others. The lock also serializes
+    /// changes to the key files.
     public_keys: Mutex<BTreeMap<String, PublicKey>>,
     is_changed: AtomicBool,
     /// The result of the last [`ids`](Self::ids), with the time of each read, so that only changed files are read again
@@ -52,7 +53,7 @@ impl KeyStore {
         Ok((keys, own))
     }
 
-    /// Works on the files in a blocking task.
+    /// Runs `act` on the key store in a blocking task.
     pub(crate) async fn with<T: Send + 'static>(
         self: &Arc<Self>,
         act: impl FnOnce(&Self) -> Result<T, SwarmError> + Send + 'static,
@@ -65,7 +66,7 @@ impl KeyStore {
         self.load(name).map(|(key, _)| key)
     }
 
-    /// A key, and the bytes of its file.
+    /// Reads the key called `name`, and also returns the bytes of its file.
     fn load(&self, name: &str) -> Result<(Keypair, Vec<u8>), SwarmError> {
         let damaged = || {
             Failed.because(format!("{} is not a valid key: restore or remove the file", self.dir.join(name).display()))
@@ -74,14 +75,14 @@ impl KeyStore {
         Ok((intact(&bytes).ok_or_else(damaged)?, bytes))
     }
 
-    /// The keys by name. A damaged file is left out, and reported at any use by name.
+    /// Reads all keys, by name. Skips damaged files, which cause an error only when they are accessed by name.
     pub(crate) fn all(&self) -> Result<BTreeMap<String, Keypair>, SwarmError> {
         Ok(self.names()?.filter_map(|name| self.get(&name).ok().map(|key| (name, key))).take(FILES_MAX).collect())
     }
 
-    /// The ids of [`all`](Self::all) keys.
+    /// Returns the peer id of each key that [`all`](Self::all) would return.
     pub(crate) fn ids(&self) -> Result<BTreeMap<String, PeerId>, SwarmError> {
-        // Blocks changes, which could hide a file from the listing.
+        // Lock out concurrent changes, which could make the directory listing miss a file.
         let _turn = self.public_keys.lock();
         let mut known = self.ids.lock();
         let read = |name: String| {
@@ -101,7 +102,7 @@ impl KeyStore {
         Ok(self.names()?.collect())
     }
 
-    /// Replaces the file `name` with this key if the file is damaged, and returns whether it was.
+    /// If the file `name` is damaged, replaces it with the key in `bytes`. Returns whether the file was replaced.
     ///
     /// The damaged bytes may be the remains of another key, so they stay in a hidden file until this key is removed. A file
     /// with wrong permissions isn't damaged.
@@ -118,17 +119,18 @@ impl KeyStore {
         self.write(&path, &bytes).map(|()| true)
     }
 
-    /// The file for the bytes that [`repair`](Self::repair) has replaced with this key.
+    /// Returns the path of the hidden file in which [`repair`](Self::repair) saves the damaged bytes that `key`
+    /// replaced.
     fn remains(&self, key: &Keypair) -> PathBuf {
         self.dir.join(format!(".damaged-{}", key.public().to_peer_id()))
     }
 
-    /// Fails with the error of a file that [`all`](Self::all) leaves out.
+    /// Returns the error for the first damaged or unreadable key file, which [`all`](Self::all) would silently skip.
     pub(crate) fn check(&self) -> Result<(), SwarmError> {
         self.names()?.find_map(|name| self.get(&name).err().filter(|error| error.kind == Failed)).map_or(Ok(()), Err)
     }
 
-    /// Fails if the name is invalid, or if a file has it, even a damaged one.
+    /// Fails if `name` is invalid, or if a file with that name exists, even a damaged one.
     pub(crate) fn check_free(&self, name: &str) -> Result<(), SwarmError> {
         let path = self.path(name)?;
         if path.try_exists().map_err(|error| failed(&path, &error))? {
@@ -147,7 +149,8 @@ impl KeyStore {
         self.store(not_own(name)?, bytes)
     }
 
-    /// Replaces the key of the peer id, once the former key is durable under another name.
+    /// Replaces the `self` key, which determines the node's peer id. The former key is first saved durably under
+    /// another name.
     pub(crate) fn set_own(&self, bytes: &[u8]) -> Result<Keypair, SwarmError> {
         let (key, bytes) = decode(bytes)?;
         let _turn = self.public_keys.lock();
@@ -162,7 +165,8 @@ impl KeyStore {
         Ok(key)
     }
 
-    /// Fails for a damaged file, so that no backup or member takes it for a copy.
+    /// Returns the bytes of a key file. Fails if the file is damaged, so that no backup or member mistakes it for a
+    /// valid copy.
     pub(crate) fn export(&self, name: &str) -> Result<Vec<u8>, SwarmError> {
         let loaded = self.load(name);
         if loaded.is_err() {
@@ -216,20 +220,22 @@ impl KeyStore {
         if read(name).as_ref() == Some(&public) {
             return Ok(key);
         }
-        // An operator may have added, removed or replaced files, so the directory is listed and a match is read again.
+        // Refresh the cache, since an operator may have added, removed or replaced files: list the directory, and
+        // reread any file that is cached as containing this key.
         let mut cached = core::mem::take(&mut *all);
         cached.retain(|_, known| *known != public);
         let found =
             self.names()?.filter_map(|name| cached.remove(&name).or_else(|| read(&name)).map(|known| (name, known)));
         all.extend(found.take(FILES_MAX));
-        // The key of the peer id may have a second name, under which other members hold the key.
+        // Refuse a duplicate key, unless it duplicates `self`: that key may have a second name, under which other
+        // members store it.
         if let Some((known, _)) = all.iter().find(|(name, known)| *name != OWN && **known == public) {
             return Err(Invalid.because(format!("this node already has the key, as {known}")));
         }
         self.create(name, &bytes, all.len()).map(|()| key)
     }
 
-    /// Writes a key under a new name, beside `count` others.
+    /// Writes a key to a new file. `count` is the number of existing keys, which is checked against `KEYS_MAX`.
     fn create(&self, name: &str, bytes: &[u8], count: usize) -> Result<(), SwarmError> {
         self.check_free(name)?;
         if count > KEYS_MAX {
@@ -239,11 +245,11 @@ impl KeyStore {
     }
 
     fn write(&self, path: &Path, bytes: &[u8]) -> Result<(), SwarmError> {
-        // No name of a key begins with a dot.
+        // The temporary file can't collide with a key, because key names never begin with a dot.
         let draft = self.dir.join(".new");
         let create = |draft| OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(draft);
         let written = durable_file::replace_with(path, bytes, &draft, create);
-        // The new key may be in place even after an error.
+        // Flag the change before checking the result, since the new key may be in place even after an error.
         self.is_changed.store(true, Ordering::SeqCst);
         // The parent directories are synced too, because the first start has created them.
         let mut parents = self.dir.ancestors().skip(1).take(2).filter(|dir| !dir.as_os_str().is_empty());
@@ -280,9 +286,9 @@ fn read_file(path: &Path) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// The key in a file, unless the file is damaged.
+/// Parses the contents of a key file; `None` if they are damaged.
 fn intact(bytes: &[u8]) -> Option<Keypair> {
-    // Parsing doesn't check all the private numbers of an RSA key.
+    // Test an RSA key with a signature, because parsing doesn't validate all of its private components.
     let signs = |key: &Keypair| key.sign(b"check").is_ok_and(|signature| key.public().verify(b"check", &signature));
     Keypair::from_protobuf_encoding(bytes).ok().filter(|key| key.key_type() != KeyType::RSA || signs(key))
 }
@@ -309,7 +315,7 @@ pub(crate) fn generate_key() -> Result<Vec<u8>, SwarmError> {
     Keypair::generate_ed25519().to_protobuf_encoding().map_err(|error| Failed.from_error(&error))
 }
 
-/// The error text matches Kubo's.
+/// Returns the error for a key name that is already in use, with the same text as Kubo's.
 pub(crate) fn name_taken(name: &str) -> SwarmError {
     Invalid.because(format!("key with name '{name}' already exists"))
 }
@@ -323,13 +329,14 @@ pub(crate) const OWN: &str = "self";
 
 const NAME_BYTES_MAX: usize = 64;
 
-/// The most keys, not counting the node's own.
+/// The maximum number of keys that a node stores, not counting its `self` key.
 const KEYS_MAX: usize = 1_000;
 
-/// The most files that are read. A restore brings the keys of several members to one node.
+/// The maximum number of key files that are read. It exceeds `KEYS_MAX` because a restore puts the keys of several
+/// members on one node.
 const FILES_MAX: usize = 4 * KEYS_MAX;
 
-/// More than an RSA key of 8,192 bits has.
+/// The maximum number of bytes read from a key file. It exceeds the size of an 8,192-bit RSA key.
 const KEY_BYTES_MAX: u64 = 8 << 10;
 
 /// How often key files are read again even if they look unchanged: a failing disk changes a file's bytes, but not its

@@ -1,6 +1,7 @@
-//! Keeps the records of published references in the DHT and at routers.
+//! Publishes and renews the IPNS records of published references, in the DHT and at delegated routers.
 //!
-//! Every member with the key publishes. Members agree on the sequence of a value, so publishing needs no leader.
+//! Every member that has the key publishes. All members compute the same sequence number for a value, so publishing
+//! needs no leader.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -34,13 +35,13 @@ pub(crate) struct NamePublisher {
     pub(crate) counters: Arc<SwarmCounters>,
 }
 
-/// The last attempt for a name.
+/// The latest attempt to publish the record of one IPNS name.
 struct PublishAttempt {
-    /// `None` for a missing reference.
+    /// The sequence number that the attempt published; `None` if the bound reference was missing.
     sequence: Option<u64>,
-    /// When to publish the same again; `None` while the attempt runs.
+    /// When to republish the record if it hasn't changed; `None` while the attempt is running.
     due: Option<Instant>,
-    /// The failures in a row with this sequence.
+    /// The number of consecutive failed attempts with this sequence number.
     failures: u32,
 }
 
@@ -67,11 +68,12 @@ impl NamePublisher {
         Ok(describe(Some(name), id, bound.map(|bound| bound.binding.reference)))
     }
 
-    /// Lists this node's keys, and also the keys that it lacks, which are listed without a name.
+    /// Lists this node's keys, followed by the cluster's keys that this node doesn't have. The latter are listed
+    /// without a name.
     pub(crate) async fn list(&self) -> Result<Vec<SwarmKey>, SwarmError> {
         let view = self.replication.current_view().await?;
         let bound = IndexedNameBinding::all(&self.node, Consistency::Local).await?;
-        // Listing a file that is about to be deleted would let a client copy the key back.
+        // Omit the files that are about to be deleted, or a client might copy the deleted key back to other members.
         let deleted = view.deleted();
         let held = view.files.iter().filter(|(name, _)| deleted.iter().all(|(file, _)| file != *name));
         let held = held.map(|(name, id)| (Some(name.as_str()), *id));
@@ -105,7 +107,8 @@ impl NamePublisher {
         };
         let id = key.public().to_peer_id();
         let index = binding.read_reference(&self.node, Consistency::Linearizable).await?.set.index.0;
-        // The time in microseconds is above the counter of an earlier publisher, whose records may be out of reach.
+        // Start the sequence number at the current time in microseconds, so that it exceeds the counter of any earlier
+        // publisher, whose records may be unreachable.
         let clock = self.node.cluster_time().now().saturating_add(1).saturating_mul(1_000);
         let least = options.sequence.unwrap_or(clock).saturating_sub(index);
         self.rebind(id, |before| {
@@ -120,7 +123,8 @@ impl NamePublisher {
         Ok(describe(Some(name), id, Some(core::mem::take(&mut binding.reference))))
     }
 
-    /// Waits until the DHT or any router has the record. [`run`](Self::run) serves the others.
+    /// Publishes the record, and waits until the DHT or any one router has accepted it. [`run`](Self::run) later
+    /// publishes it to the rest.
     async fn first_record(&self, key: &Keypair) -> Result<(), SwarmError> {
         let puts: Vec<_> = self.routings.iter().map(|routing| Box::pin(self.sign_and_put(key, routing))).collect();
         if puts.is_empty() {
@@ -133,7 +137,7 @@ impl NamePublisher {
         }
     }
 
-    /// Works without the private key, so that a name can be unpublished after its key was lost.
+    /// Stops publishing the IPNS name `id`. This doesn't need the private key, so it also works after the key was lost.
     pub(crate) async fn unpublish(&self, name: Option<&str>, id: PeerId) -> Result<SwarmKey, SwarmError> {
         let before = self.rebind(id, |_| None).await?;
         let before = before.ok_or_else(|| Absent.because("no reference is published under this key"))?;
@@ -158,7 +162,8 @@ impl NamePublisher {
         Err(Failed.because("this name is being changed concurrently: try again"))
     }
 
-    /// Puts the name's record, above any record that is there.
+    /// Signs and publishes the name's record. If `routing` has a record that outranks it, raises the sequence number
+    /// and publishes again.
     async fn sign_and_put(&self, key: &Keypair, routing: &IpnsRecordRouting) -> Result<(), SwarmError> {
         let id = key.public().to_peer_id();
         for _ in 0..ATTEMPTS_MAX {
@@ -169,13 +174,15 @@ impl NamePublisher {
             let found: Vec<IpnsRecord> =
                 routing.get(id).await.into_iter().flatten().map(|found| found.record).collect();
             let Some((binding, now)) = self.current(id).await? else { return Ok(()) };
-            // The sequence may have grown meanwhile, and a record in between may be an earlier publisher's.
+            // Compare the value as well as the sequence number: the name's sequence may have advanced meanwhile, and a
+            // record with a number in between may come from an earlier publisher.
             let is_signed = |found: &IpnsRecord| (found.sequence, &found.value) == (sequence, &value);
             let is_there = match routing {
                 IpnsRecordRouting::Dht(_) => {
                     found.iter().any(|found| is_signed(found) || now.sequence <= found.sequence)
                 }
-                // A router may respond from a cache, and an earlier record of this sequence proves no renewal.
+                // Also require the new expiry time: a router may respond from a cache, and an older record with this
+                // sequence number doesn't prove that the renewal was stored.
                 IpnsRecordRouting::Router(_) => {
                     put.is_ok() || found.iter().any(|found| is_signed(found) && end <= found.end)
                 }
@@ -212,7 +219,8 @@ impl NamePublisher {
         Ok(Some((bound.binding, current)))
     }
 
-    /// Follows the published references. The DHT and the routers don't wait for each other.
+    /// Keeps the records of all published references up to date. The DHT and each router have their own loop, so none
+    /// delays another.
     pub(crate) async fn run(self) {
         let loops: Vec<_> =
             self.routings.iter().enumerate().map(|(number, routing)| self.follow(number, routing)).collect();
@@ -240,7 +248,8 @@ impl NamePublisher {
             for (id, _) in attempts.extract_if(|id, attempt| !all.contains_key(id) && attempt.due.is_some()) {
                 self.counters.note(&subject(id), None);
             }
-            // A key may be added, or copied as a file, at any time.
+            // Periodically reread the key files while a published name has no key here, since the key may be added or
+            // copied in at any time.
             if all.keys().any(|id| !keys.contains_key(id))
                 && keys_read.is_none_or(|(then, names)| names != all.len() || then.elapsed() >= KEYS_PERIOD)
             {
@@ -272,7 +281,8 @@ impl NamePublisher {
         }
     }
 
-    /// A name lapses once no running member has its key, as after a restore.
+    /// Reports a problem for each published name in `ids`, whose key this node doesn't have. The name's record expires
+    /// if no running member has the key, which can happen after a restore.
     async fn note_keyless(&self, ids: &[PeerId]) {
         if ids.is_empty() {
             return;
@@ -283,7 +293,8 @@ impl NamePublisher {
         }
     }
 
-    /// Returns the name, its period of renewal, and the outcome.
+    /// Publishes one name's record. Returns the name, the time until its next renewal, and whether publishing
+    /// succeeded.
     async fn renew(
         self,
         key: Keypair,
@@ -317,7 +328,7 @@ const NO_KEY: &str = "this node lacks the key: if no member has it, run `blockra
 
 const RENEWAL_PERIOD: Duration = Duration::from_secs(4 * 3_600);
 
-/// Shorter than the native client's timeout.
+/// How long a publish request waits for the record to be accepted. It is shorter than the native client's timeout.
 const FIRST_RECORD_TIMEOUT: Duration = Duration::from_secs(80);
 
 const POLL_PERIOD: Duration = Duration::from_millis(500);

@@ -1,4 +1,4 @@
-//! IPNS records: signing and validation. Kademlia validates nothing.
+//! Signs and validates IPNS records. The DHT client doesn't validate the records that it returns.
 
 use core::time::Duration;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -26,12 +26,13 @@ pub(crate) struct SignedRecord {
     pub(crate) bytes: Vec<u8>,
 }
 
-/// The fields 1 to 6 belong to version 1, which old resolvers need. They have to agree with `data` where present.
+/// The protobuf form of an IPNS record. Fields 1 to 6 belong to version 1 of the format, which old resolvers need.
+/// Where present, they must match `data`.
 #[derive(Clone, PartialEq, Message)]
 struct RecordEnvelope {
     #[prost(bytes = "vec", optional, tag = "1")]
     value: Option<Vec<u8>>,
-    /// Never trusted.
+    /// The version 1 signature. It is written for old resolvers, but never used for validation.
     #[prost(bytes = "vec", optional, tag = "2")]
     old_signature: Option<Vec<u8>>,
     #[prost(uint64, optional, tag = "3")]
@@ -81,7 +82,7 @@ impl IpnsRecord {
         Some(envelope.encode_to_vec())
     }
 
-    /// The content of a record that the key of `name` has signed, and that hasn't expired.
+    /// Parses a record. Returns `None` unless it is well-formed, signed by the key of `name`, and not expired at `now`.
     pub(crate) fn validate(name: PeerId, bytes: &[u8], now: SystemTime) -> Option<Self> {
         let envelope = RecordEnvelope::decode(Some(bytes).filter(|bytes| bytes.len() <= BYTES_MAX)?).ok()?;
         let key = match &envelope.public_key {
@@ -137,7 +138,8 @@ pub(crate) fn dht_key(name: PeerId) -> Vec<u8> {
     [&b"/ipns/"[..], &name.to_bytes()].concat()
 }
 
-/// A short key is its own name, under the identity hash.
+/// Extracts the public key from an IPNS name. That is possible for short keys, which the name contains as an identity
+/// multihash.
 fn key_inside(name: PeerId) -> Option<PublicKey> {
     let multihash = name.as_ref();
     PublicKey::try_decode_protobuf(multihash.digest()).ok().filter(|_| multihash.code() == 0)

@@ -6,11 +6,12 @@
 //!
 //! Every second, each member makes its files agree with the records. It deletes the files of deleted keys, renames
 //! misnamed files, adds a record for each file that has none, and fetches the keys that it lacks. So it doesn't matter
-//! how a key file came to be. A damaged file counts as missing, and the fetched key replaces it. A peer key (`self`)
+//! how a key file was created. A damaged file counts as missing, and the fetched key replaces it. A peer key (`self`)
 //! is replicated only once a name is published under it.
 //!
-//! A client's new key or rename gets its name through a [`KeyClaim`], so a name has one key. Several records have the
-//! same name only if release 0.6.0 or earlier stored them, or a key file was copied in. The health report shows that.
+//! A client's new key or rename gets its name through a [`KeyClaim`], so each name belongs to one key. Several records
+//! have the same name only if release 0.6.0 or earlier stored them, or a key file was copied in. The health report
+//! shows that.
 //!
 //! # Why no key is lost
 //!
@@ -18,23 +19,24 @@
 //!   record deletes nothing. Neither `self` nor a published key is ever deleted. A refused addition deletes only the
 //!   file that it has just written.
 //! - Giving up a lost key removes its record, and writes no tombstone. If a copy turns up, the key is recorded again.
-//! - A key is on disk, under its [`interim_name`], before its name is claimed. After a failure in between, it stays a
-//!   key of that name.
+//! - A key is on disk, under its [`interim_name`], before its name is claimed. After a failure in between, the key
+//!   keeps the interim name.
 //! - The tombstone is read linearizably, under the lock that an import holds until its record is committed. A lagging
 //!   replica therefore can't delete a key that was imported again.
 //! - No intact file is overwritten. Where another key has the name, a key is stored under its [`second_name`]. It keeps
 //!   that name when the first becomes free, because requests name keys, and a late removal must not hit the other key.
 //! - A new key is acknowledged once a majority of the voters has it on disk, so it survives the loss of a minority.
-//!   Voters without a swarm can't hold keys, and count as having it, or no key could be created.
+//!   Voters without a swarm can't hold keys, and count as having it; otherwise no key could be created.
 //!
 //! # Why a deleted key stays deleted
 //!
 //! - The tombstone is committed before any file is deleted. A member that was down finds it, and deletes its file.
-//! - A member records its files by compare-and-swap against "no record", which fails on a tombstone. Only an import
-//!   replaces a tombstone, or a name that is published under the key.
+//! - A member records its files by compare-and-swap against "no record", which fails on a tombstone. A tombstone is
+//!   replaced only if the key is imported again, or if a name is published under it.
 //! - The newest [`TOMBSTONES_MAX`] tombstones are kept. A member that missed more removals brings the oldest keys back.
 //!
-//! A fetched key needs no trust: its id is derived from its bytes, and it is stored only under a live record of that id.
+//! A member needn't trust the sender of a fetched key: its id is derived from its bytes, and it is stored only under a
+//! live record of that id.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -66,17 +68,19 @@ pub(crate) struct IpnsKeyReplication {
     node: Node,
     keys: Arc<KeyStore>,
     counters: Arc<SwarmCounters>,
-    /// Held from reading a record until the files agree with it, and from changing a file until its record does.
+    /// Keeps key files and records consistent. It is held from reading a record until the files match it, and from
+    /// changing a file until its record matches.
     lock: Mutex<()>,
 }
 
-/// The changes that clients ask for.
+/// The key operations that clients request.
 impl IpnsKeyReplication {
     pub(crate) fn new(node: Node, keys: Arc<KeyStore>, counters: Arc<SwarmCounters>) -> Self {
         Self { node, keys, counters, lock: Mutex::new(()) }
     }
 
-    /// Stores a key, or a new one for `None`, on a majority of the voters at least.
+    /// Imports the key in `bytes` under `name`, or generates one for `None`. Succeeds once a majority of the voters has
+    /// stored it.
     pub(crate) async fn add(&self, name: &str, bytes: Option<Vec<u8>>) -> Result<PeerId, SwarmError> {
         let lock = self.lock.lock().await;
         let mut view = self.update_files(Consistency::Linearizable).await?;
@@ -119,8 +123,8 @@ impl IpnsKeyReplication {
         let _lock = self.lock.lock().await;
         let view = self.update_files(Consistency::Linearizable).await?;
         let id = decode(&bytes)?.0.public().to_peer_id();
-        // The other members' copies of the former key may have been removed. That tombstone must be gone before the key
-        // leaves the file `self`, or a failure in between would delete it.
+        // The former key may have a tombstone, if its copies on other members were removed. Replace that tombstone
+        // before the key moves out of the file `self`, or a failure in between would get the key deleted.
         let is_deleted = |former: &&PeerId| view.record(former).is_some_and(|record| record.is_deleted);
         if let Some(former) = view.files.get(OWN).filter(|former| **former != id).filter(is_deleted) {
             KeyRecord::live(&format!("former-{former}")).set(&self.node, *former).await?;
@@ -129,9 +133,11 @@ impl IpnsKeyReplication {
         Ok(id)
     }
 
-    /// Deletes a key from the cluster. A missing key is given by its IPNS name, which can't mean another key.
+    /// Deletes a key from the cluster. A key that this node doesn't have must be specified by its IPNS name, which is
+    /// unambiguous.
     ///
-    /// Clients send a removal to every holder, so it also succeeds if the key was deleted through another member.
+    /// Clients send the removal to every member that has the key, so it also succeeds if the key was already deleted
+    /// through another member.
     pub(crate) async fn remove(&self, name: &str) -> Result<PeerId, SwarmError> {
         let lock = self.lock.lock().await;
         let view = self.update_files(Consistency::Linearizable).await?;
@@ -159,7 +165,8 @@ impl IpnsKeyReplication {
             self.announce(id).await;
             return Ok(id);
         }
-        // An operator may have copied a file. The key then stays, under the name of the other file.
+        // If an operator has copied the key to a second file, only this file is removed, and the key remains under the
+        // other file's name.
         let other = view.files.iter().find(|(file, held)| **held == id && ![name, OWN].contains(&file.as_str()));
         match (other, view.record(&id)) {
             (None, _) => KeyRecord::deleted(name).set(&self.node, id).await?,
@@ -193,7 +200,8 @@ impl IpnsKeyReplication {
         if old != new {
             self.check_free(&view, new, id).await?;
         }
-        // A key gets a record first, so that the other holders can see its old name.
+        // If the key has no record yet, create one with the old name first, so that the other members that have the key
+        // can see what it was called.
         let before = view.record(&id).cloned().unwrap_or_else(|| KeyRecord::live(old));
         if view.record(&id).is_none() {
             KeyRecord::change(&self.node, id, None, Some(&before)).await?;
@@ -207,13 +215,14 @@ impl IpnsKeyReplication {
         Ok(id)
     }
 
-    /// Catches up with the cluster before a key is published or unpublished, so that its name means the right key.
+    /// Brings the key files up to date with the cluster. Called before publishing or unpublishing, so that a key name
+    /// refers to the right key.
     pub(crate) async fn catch_up(&self) -> Result<(), SwarmError> {
         let _lock = self.lock.lock().await;
         self.update_files(Consistency::Linearizable).await.map(drop)
     }
 
-    /// The latest records, and the files after they have followed those as far as the disk allows.
+    /// Returns the latest key records and the local key files, after trying to update the files to match the records.
     pub(crate) async fn current_view(&self) -> Result<IpnsKeyView, SwarmError> {
         let _lock = self.lock.lock().await;
         let view = self.view(Consistency::Linearizable).await?;
@@ -224,24 +233,24 @@ impl IpnsKeyReplication {
     pub(crate) async fn published(&self, id: PeerId) {
         let record = KeyRecord::read(&self.node, id, Consistency::Local).await;
         if record.is_ok_and(|record| record.is_none_or(|record| record.is_deleted)) {
-            // The background task repeats what fails here, and reports it.
+            // Ignore a failure: the background task retries the sync, and reports errors.
             let _ = self.sync(Consistency::Linearizable).await;
             self.announce(id).await;
         }
     }
 
-    /// Updates this node's health report now.
+    /// Immediately updates the IPNS key status in this node's health report.
     pub(crate) async fn report(&self) {
-        // Otherwise an older view could overwrite a newer one.
+        // Take the lock, so that a report from an older view of the keys can't overwrite a newer one.
         let _lock = self.lock.lock().await;
-        // A directory that can't be read holds no intact copy.
+        // If the key directory can't be read, report all keys as missing.
         let files = self.keys.with(KeyStore::ids).await.unwrap_or_default();
         if let Ok(view) = self.view_without_files(Consistency::Local).await.map(|view| IpnsKeyView { files, ..view }) {
             self.report_view(&view).await;
         }
     }
 
-    /// The caller holds the lock.
+    /// Reports the missing, damaged and conflicting keys in `view` to the node. The caller must hold `lock`.
     async fn report_view(&self, view: &IpnsKeyView) {
         let mut damaged = None;
         if !view.lacking().is_empty() {
@@ -250,7 +259,7 @@ impl IpnsKeyReplication {
         self.node.report_keys(view.report(), IpnsKeyProblems { conflict: view.conflict(), damaged });
     }
 
-    /// Tells the other members to catch up. Returns whether a majority of the voters then has the key.
+    /// Asks the other members to sync their keys. Returns whether a majority of the voters then has the key `id`.
     async fn announce(&self, id: PeerId) -> bool {
         self.report().await;
         let own = self.node.status().identity.node;
@@ -277,7 +286,8 @@ impl IpnsKeyReplication {
         }
     }
 
-    /// Refuses a name that this node couldn't give to the file of the key `id`, or that a missing key has.
+    /// Fails unless the key `id` can take `name`: the name must be valid, and not be used by a local file or by another
+    /// key that this node hasn't fetched yet.
     async fn check_free(&self, view: &IpnsKeyView, name: &str, id: PeerId) -> Result<(), SwarmError> {
         let owned = name.to_owned();
         self.keys.with(move |keys| keys.check_free(&owned)).await?;
@@ -294,7 +304,7 @@ impl IpnsKeyReplication {
     }
 }
 
-/// The background task.
+/// The background task that replicates the keys.
 impl IpnsKeyReplication {
     /// Keeps the files up to date, and responds to the other members.
     pub(crate) async fn run(self: Arc<Self>, requests: mpsc::Receiver<(KeyRequestSender, KeyRequest)>) {
@@ -308,7 +318,7 @@ impl IpnsKeyReplication {
                 if failure.is_some() {
                     self.report().await;
                 }
-                // One failure is usual during an election or a shutdown.
+                // Report only consecutive failures, since a single one is normal during an election or a shutdown.
                 let is_repeated = core::mem::replace(&mut has_failed, failure.is_some());
                 let problem = failure.filter(|_| is_repeated).map(|error| format!("replicating IPNS keys: {error}"));
                 self.counters.note("keys", problem);
@@ -322,7 +332,7 @@ impl IpnsKeyReplication {
         let response = match request {
             KeyRequest::Fetch(ids) => KeyResponse::Keys(self.export(&ids).await.unwrap_or_default()),
             KeyRequest::Sync(id) => {
-                // A failure may concern another key, and the background task reports it.
+                // Ignore a sync failure: it may concern another key, and the background task reports it.
                 let _ = self.sync(Consistency::Linearizable).await;
                 let files = self.keys.with(KeyStore::ids).await.unwrap_or_default();
                 KeyResponse::Has(files.values().any(|held| held.to_bytes() == id))
@@ -332,7 +342,8 @@ impl IpnsKeyReplication {
         self.node.respond_with_keys(caller, response);
     }
 
-    /// The first few of these keys that are here and have a live record. So an unpublished `self` is never sent.
+    /// Returns up to `RESPONSE_KEYS_MAX` of the requested keys. Only local keys with a live record are included, so an
+    /// unpublished `self` key is never sent.
     async fn export(&self, ids: &[Vec<u8>]) -> Result<Vec<PrivateKey>, SwarmError> {
         let mut files = self.keys.with(KeyStore::ids).await?;
         let mut found = Vec::new();
@@ -348,7 +359,8 @@ impl IpnsKeyReplication {
         Ok(found)
     }
 
-    /// One round. It reads only the local catalog and writes nothing, unless something has changed.
+    /// Runs one round of key replication: updates the files, records new keys, and fetches missing ones. If nothing has
+    /// changed, the round only reads.
     async fn sync(&self, consistency: Consistency) -> Result<(), SwarmError> {
         let lock = self.lock.lock().await;
         let view = self.update_files(consistency).await?;
@@ -358,7 +370,7 @@ impl IpnsKeyReplication {
         recorded.and(fetched)
     }
 
-    /// Deletes and renames files as the records say, and returns the result. The caller holds the lock.
+    /// Deletes and renames key files to match the records, and returns the resulting view. The caller must hold `lock`.
     async fn update_files(&self, consistency: Consistency) -> Result<IpnsKeyView, SwarmError> {
         KeyClaim::finish(&self.node, consistency).await?;
         let mut view = self.view(consistency).await?;
@@ -374,7 +386,8 @@ impl IpnsKeyReplication {
                 keys.remove(&name)?;
                 info!(key = name, name = ipns_name(id), "deleted_ipns_key");
             }
-            // In two steps, since keys may have swapped their names. Where a name is taken, the key gets a suffix.
+            // Rename through temporary names, since keys may have swapped names. A key whose name is taken gets a
+            // suffix.
             for (name, id, _) in &misnamed {
                 let _ = keys.rename(name, &interim_name(*id));
             }
@@ -390,11 +403,12 @@ impl IpnsKeyReplication {
         Ok(view)
     }
 
-    /// Needs no lock and no current view, since each change expects the record that the view has.
+    /// Creates records for unrecorded keys, and prunes the oldest tombstones. This needs neither the lock nor an
+    /// up-to-date `view`, since each change is a compare-and-swap against the record in `view`.
     async fn update_records(&self, view: &IpnsKeyView) -> Result<(), SwarmError> {
         for (id, record) in view.unrecorded(&format!("self-of-node-{}", self.node.status().identity.node)) {
             KeyRecord::change(&self.node, id, view.record(&id), Some(&record)).await?;
-            // The next request for the key must find the record in this node's catalog.
+            // Wait for the local catalog to apply the change, so that the next request for the key finds the record.
             KeyRecord::read(&self.node, id, Consistency::Linearizable).await?;
         }
         for (id, stored) in view.tombstones().into_iter().skip(TOMBSTONES_MAX) {
@@ -418,7 +432,8 @@ impl IpnsKeyReplication {
                 let ask = |peer| timeout(FETCH_TIMEOUT, self.node.request_keys(peer, request.clone()));
                 let mut responses: FuturesUnordered<_> = peers.iter().copied().map(ask).collect();
                 let before = wanted.len();
-                // The first member that has keys ends the wait, so that a stalled one delays nothing.
+                // Stop waiting at the first response that contains a wanted key, so that a stalled member causes no
+                // delay.
                 while wanted.len() == before
                     && let Some(response) = responses.next().await
                 {
@@ -472,7 +487,7 @@ impl IpnsKeyReplication {
 
     async fn view_without_files(&self, consistency: Consistency) -> Result<IpnsKeyView, SwarmError> {
         let records = KeyRecord::all(&self.node, consistency).await?;
-        // At least as new as the records.
+        // A local read suffices: after the read above, the local catalog is at least as new as `records`.
         let published = IndexedNameBinding::all(&self.node, Consistency::Local).await?.into_keys().collect();
         Ok(IpnsKeyView { files: BTreeMap::new(), records, published })
     }
@@ -480,17 +495,18 @@ impl IpnsKeyReplication {
 
 const PERIOD: Duration = Duration::from_secs(1);
 
-/// How long a change waits for the members beyond a majority, so that a client's next request finds it at any member.
+/// How long a key change waits for all members, even if a majority has already responded. This lets a client's next
+/// request find the change at any member.
 const SLOW_MEMBER_TIMEOUT: Duration = Duration::from_secs(2);
 
 const FETCH_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Four times the keys that a node can hold.
+/// The maximum number of records of deleted keys that are kept: four times the number of keys that a node can store.
 const TOMBSTONES_MAX: usize = 4_000;
 
 const REQUESTS_MAX: usize = 64;
 
 const REQUEST_KEYS_MAX: usize = 128;
 
-/// Even the largest keys then fit into a frame.
+/// The maximum number of keys in one response. Even with the largest keys, the response then fits into one frame.
 const RESPONSE_KEYS_MAX: usize = 4;

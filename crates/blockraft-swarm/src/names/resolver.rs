@@ -5,7 +5,7 @@
 //! minutes, and an older record doesn't replace a valid cached one unless the client disables the cache.
 //!
 //! Visitors to a public gateway can trigger lookups: up to 16 for keys and 16 for domains at once. Concurrent readers
-//! of a name share one. Invalid TXT records are skipped, and a CID without `/ipfs/` is accepted.
+//! of a name share one lookup. Invalid TXT records are skipped, and a CID without `/ipfs/` is accepted.
 
 use core::time::Duration;
 use std::collections::HashMap;
@@ -35,9 +35,9 @@ pub(crate) struct NameResolver {
     node: Node,
     routings: Arc<[IpnsRecordRouting]>,
     signer: RecordSigner,
-    /// `None` without DNSLink.
+    /// The resolver for DNSLink; `None` if DNSLink is disabled.
     dns: Option<DnsResolver>,
-    /// The records of foreign names, each with the end of the TTL.
+    /// The cached records of names that this cluster doesn't publish, each with the time at which its TTL expires.
     cache: Mutex<HashMap<PeerId, (SignedRecord, Instant)>>,
     /// The running lookups, whose result all readers of the name share.
     running: Mutex<HashMap<(PeerId, NameLookupScope), Weak<SharedLookup>>>,
@@ -65,10 +65,12 @@ impl NameResolver {
         Self { node, routings, signer: RecordSigner::new(keys), dns, cache, running, key_lookups, domain_lookups }
     }
 
-    /// The value and the signed record of a name. No router is asked, since a router may be the one that asks.
+    /// Returns the value and the signed record of an IPNS name. Routers aren't queried, since the request may itself
+    /// come from one.
     pub(crate) async fn record(&self, name: &str) -> Result<(ResolvedIpnsName, Vec<u8>), SwarmError> {
         let id = parse_id(name).ok_or_else(|| Invalid.because(format!("{name:?} is not an IPNS name such as k51…")))?;
-        // A signed record stays true, so readers get one without a quorum too.
+        // Without a leader, read locally: even a slightly outdated signed record is valid, so readers can be served
+        // without a quorum.
         let consistency =
             if self.node.current_leader().is_some() { Consistency::default() } else { Consistency::Local };
         let mut own = None;
@@ -116,7 +118,8 @@ impl NameResolver {
     }
 
     async fn look_up(&self, id: PeerId, may_be_cached: bool, asked: NameLookupScope) -> ResolvedRecord {
-        // A running lookup may have begun before the change that this reader expects.
+        // If the cache is disabled, don't join a running lookup either: it may have begun before the change that this
+        // reader expects to see.
         if !may_be_cached {
             return self.ask(id, may_be_cached, asked).await;
         }
@@ -148,7 +151,8 @@ impl NameResolver {
         let lookups = self.routings.iter().filter(|routing| is_asked(routing)).map(|routing| routing.get(id)).collect();
         let absent = || Absent.because(format!("could not resolve name: found no valid record of {}", ipns_name(id)));
         let found = with_permit(&self.key_lookups, best_of(lookups)).await??.ok_or_else(absent)?;
-        // The quickest source may have an older record than the node has seen.
+        // Prefer a cached record that is newer and still valid, because the fastest source may have returned an older
+        // one.
         let seen = self.cache.lock().get(&id).filter(|_| may_be_cached).map(|(seen, _)| seen.clone());
         let seen = seen.filter(|seen| found.record.sequence < seen.record.sequence);
         let signed = seen.and_then(|seen| SignedRecord::validate(id, &seen.bytes)).unwrap_or(found);
@@ -194,13 +198,15 @@ async fn with_permit<T>(slots: &Semaphore, lookup: impl Future<Output = T>) -> R
     Ok(lookup.await)
 }
 
-/// Of several valid links, the specification takes the first in the order of their texts. A bare CID is an older form.
+/// Chooses among a domain's DNSLink values: the lexicographically first valid path, as the specification requires.
+/// Falls back to a bare CID, which is an older form.
 pub(crate) fn chosen_link(links: &[String]) -> Option<String> {
     let bare = || links.iter().map(|link| format!("/ipfs/{link}")).filter(|path| is_path(path)).min();
     links.iter().filter(|link| is_path(link)).min().cloned().or_else(bare)
 }
 
-/// Whether a path begins with a CID, also of a hash function that no node stores, or with a name.
+/// Whether `path` begins with `/ipfs/CID` or `/ipns/NAME`. The CID may use a hash function that this node doesn't
+/// support.
 fn is_path(path: &str) -> bool {
     match path.splitn(4, '/').collect::<Vec<_>>()[..] {
         ["", "ipfs", root, ..] => {
@@ -230,5 +236,5 @@ const CACHED_MAX: usize = 1_024;
 
 const CACHE_TIME_MAX: Duration = Duration::from_secs(300);
 
-/// The longest domain. The prefix `_dnslink.` takes the rest of DNS's limit on names.
+/// The maximum length of a DNSLink domain. The prefix `_dnslink.` takes the rest of DNS's limit on names.
 const DOMAIN_BYTES_MAX: usize = 244;

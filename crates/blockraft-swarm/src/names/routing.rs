@@ -36,7 +36,8 @@ impl IpnsRecordRouting {
         matches!(self, Self::Dht(_))
     }
 
-    /// The pause after a failed publication that follows `earlier` others. A router may limit or refuse requests.
+    /// Returns the delay before retrying a failed publication, after `earlier` previous failures. It grows only for
+    /// routers, which may rate-limit or refuse requests.
     pub(crate) fn failure_pause(&self, earlier: u32) -> Duration {
         if self.is_dht() { FAILURE_PAUSE } else { FAILURE_PAUSE * (1 << earlier.min(DOUBLINGS_MAX)) }
     }
@@ -55,8 +56,8 @@ impl IpnsRecordRouting {
         }
     }
 
-    /// Offers a record. An error means that it wasn't acknowledged. The DHT never acknowledges, so there only a lookup
-    /// shows whether the record was stored. The error's kind is `Off` for a router that accepts no records.
+    /// Publishes a record. An error means that it wasn't acknowledged. The DHT never acknowledges, so there only a
+    /// lookup shows whether the record was stored. The error's kind is `Off` for a router that accepts no records.
     pub(crate) async fn put(&self, id: PeerId, record: Vec<u8>) -> Result<(), SwarmError> {
         match self {
             Self::Dht(host) => {
@@ -103,5 +104,5 @@ const FAILURE_PAUSE: Duration = Duration::from_secs(5);
 
 const DOUBLINGS_MAX: u32 = 6;
 
-/// How long the first record waits for a better one from elsewhere.
+/// How long a lookup waits for a better record from the other sources after the first one has arrived.
 const GRACE: Duration = Duration::from_secs(1);

@@ -1,4 +1,4 @@
-//! Records of the cluster's own names, for readers over HTTP.
+//! Signs IPNS records for the cluster's own names, for clients that request them over HTTP.
 
 use core::time::Duration;
 use std::collections::HashMap;
@@ -36,7 +36,8 @@ impl RecordSigner {
         Self { keys, recent: Arc::default() }
     }
 
-    /// `None` if this node lacks the key.
+    /// Returns a signed record for the name `id`, reusing a recent one if possible; `None` if this node doesn't have
+    /// the key.
     pub(crate) async fn sign(
         &self,
         id: PeerId,
@@ -61,5 +62,5 @@ impl RecordSigner {
     }
 }
 
-/// Well below the shortest lifetime of a record.
+/// How long loaded keys and signed records are reused. This is well below the minimum lifetime of a record.
 const REUSE_TIME: Duration = Duration::from_secs(10);

@@ -1,4 +1,4 @@
-//! A peer as the supplier of one fetch, across its connections.
+//! A peer as a block supplier for one fetch, independent of any single connection to it.
 
 use core::future::pending;
 use core::time::Duration;
@@ -21,9 +21,10 @@ use crate::supplier::BlockSupplier;
 pub(super) struct PeerSupplier {
     candidates: Arc<BlockSupplierCandidates>,
     id: PeerId,
-    /// `None` for a peer that is asked only while it is connected.
+    /// The addresses at which to dial the peer; `None` if it is never dialled, and asked only while it is connected.
     addresses: Mutex<Option<Vec<Multiaddr>>>,
-    /// Held during a dial. Holds the last failure, which is returned to every caller that waited for that dial.
+    /// Locked while the peer is being dialled. Stores the last dial failure, which is returned to every caller that
+    /// waited for that dial.
     dialling: tokio::sync::Mutex<Option<(Instant, FetchFailure)>>,
     /// Whether the last block came over a connection that the peer had dialled.
     has_dialled_in: Mutex<bool>,
@@ -35,7 +36,7 @@ impl PeerSupplier {
         Self { candidates, id, addresses, dialling, has_dialled_in }
     }
 
-    /// Lets the peer be dialled, also without an address.
+    /// Adds addresses for the peer, and allows it to be dialled, even if `addresses` is empty.
     pub(super) fn learn(&self, addresses: impl IntoIterator<Item = Multiaddr>) {
         let mut known = self.addresses.lock();
         let known = known.get_or_insert_default();
@@ -116,7 +117,8 @@ impl BlockSupplier for PeerSupplier {
 
 const LEFT: &str = "has disconnected; run `ipfs swarm connect` there";
 
-/// Limits the request rate to a peer that closes every connection.
+/// The minimum delay before a disconnected peer is asked again. It limits the request rate to a peer that closes every
+/// connection.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(20);
 
 /// How long the known addresses are tried before the routers are asked for others.

@@ -39,7 +39,8 @@ impl FetchDispatcher {
         self.changed.notify_one();
     }
 
-    /// Offers a supplier that is asked at once, even if it has just failed.
+    /// Adds a supplier to the schedule and clears its backoff, so that it is asked immediately even if it has just
+    /// failed.
     pub(super) fn offer_anew(&self, supplier: Arc<dyn BlockSupplier>) {
         let mut schedule = self.schedule.lock();
         if let Some(lane) = schedule.offer(supplier, SupplierRetention::Kept) {
@@ -48,7 +49,7 @@ impl FetchDispatcher {
         self.changed.notify_one();
     }
 
-    /// Never returns.
+    /// Sends the requests that the schedule chooses, and passes the responses back to it. Never returns.
     pub(crate) async fn run(&self) {
         let mut open = FuturesUnordered::new();
         let mut paused = FuturesUnordered::new();
@@ -97,7 +98,7 @@ impl Drop for BlockWaiterGuard<'_> {
     }
 }
 
-/// How often the schedule is consulted while nothing changes.
+/// How often the dispatcher checks the schedule for due requests if no event wakes it earlier.
 const PERIOD: Duration = Duration::from_millis(250);
 
 const RACING_PERIOD: Duration = Duration::from_millis(20);

@@ -1,9 +1,9 @@
 //! Decides which supplier is asked for which block of a fetch.
 //!
 //! A supplier that has sent a block gets *block requests*. A block is requested from the supplier that should deliver
-//! it soonest, and again from a faster supplier if it is late. All other requests are *probes*, for which nothing
-//! waits. A block for which no supplier can get a block request is *sought*: all suppliers are probed for it, with
-//! growing pauses.
+//! it soonest, and again from a faster supplier if it is late. All other requests are *probes*, which ask whether a
+//! supplier has the block, and never delay a block request. If no such proven supplier is left to ask for a block, the
+//! block is *sought*: all suppliers are probed for it, with growing pauses.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -21,7 +21,7 @@ use crate::supplier::BlockSupplier;
 
 #[derive(Debug, Default)]
 pub(super) struct FetchSchedule {
-    /// The oldest first.
+    /// The blocks that the fetch is waiting for, oldest first.
     needs: BTreeMap<NeededBlockId, NeededBlock>,
     lanes: BTreeMap<SupplierId, SupplierEntry>,
     last_id: u64,
@@ -35,9 +35,10 @@ pub(super) struct SupplierId(u64);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SupplierRetention {
-    /// Named by a client or the operator, or has sent a block. Asked again after each failure.
+    /// A supplier that a client or the operator specified, or that has sent a block. It is retried after each failure.
     Kept,
-    /// After a failure, asked only once it is offered again. May be evicted for a new supplier.
+    /// A supplier that was merely discovered. After a failure, it is asked again only if it is rediscovered. It may be
+    /// evicted for a new supplier.
     Passing,
 }
 
@@ -53,7 +54,8 @@ pub(super) struct SupplierRequest {
     pub(super) needless: CancellationToken,
 }
 
-/// A block with the time that it took, or a miss. `None` for a request that was no longer needed.
+/// The outcome of a request to a supplier: the block and how long it took, or a failure. `None` if the request was
+/// cancelled as no longer needed.
 pub(super) type SupplierResponse = Option<Result<(ReceivedBlock, Duration), FetchFailure>>;
 
 /// A block that the fetch waits for.
@@ -78,16 +80,18 @@ struct SupplierEntry {
     state: SupplierState,
     rate: SupplierRate,
     probes: usize,
-    /// The most concurrent probes. It starts at one, since all suppliers may send the same blocks, and returns to one
-    /// after a failed block request.
+    /// The maximum number of concurrent probes to this supplier. It starts at one, since all suppliers may send the
+    /// same blocks, and returns to one after a failed block request.
     probes_max: usize,
-    /// The end of a [rest](REST).
+    /// The time until which this supplier gets no probes, to save CPU time during a [rest period](REST).
     rested: Instant,
     last_miss: Option<FetchFailure>,
     after_failure: Backoff,
-    /// The backoff for probes for blocks that aren't sought, which test whether this supplier is faster.
+    /// The backoff for speed probes, which ask for a block that another supplier can already deliver, to test whether
+    /// this one is faster.
     scouting: Backoff,
-    /// Spreads repeated probes, so that their rate doesn't grow with the number of lost blocks.
+    /// The time of the latest scheduled repeat probe. Repeats are spaced out, so that their rate doesn't grow with the
+    /// number of unavailable blocks.
     next_repeat: Instant,
 }
 
@@ -148,7 +152,7 @@ impl FetchSchedule {
         Some(SupplierId(self.last_id))
     }
 
-    /// Ends the pauses of a supplier.
+    /// Clears a supplier's backoffs and recorded misses, so that it can be asked again immediately.
     pub(super) fn revive(&mut self, id: SupplierId) {
         if let Some(lane) = self.lanes.get_mut(&id) {
             lane.after_failure.until = Instant::now();
@@ -163,7 +167,8 @@ impl FetchSchedule {
         }
     }
 
-    /// The requests to send now. Each must be [settled](Self::settle).
+    /// Returns the block requests and probes to send now. The outcome of each must be passed to
+    /// [`settle`](Self::settle).
     pub(super) fn questions(&mut self) -> Vec<SupplierRequest> {
         let now = Instant::now();
         let mut questions = self.block_requests(now);
@@ -171,7 +176,8 @@ impl FetchSchedule {
         let is_large = self.needs.len() * self.lanes.len() > PAIRS_MAX;
         for (id, lane) in &mut self.lanes {
             let slots = lane.slots_for_probes(now);
-            // A supplier that lacked one block may be the fastest for the others.
+            // Occasionally probe an idle supplier for another block: although it didn't have one block, it may be the
+            // fastest for the others.
             let scouts = lane.probes == 0 && !lane.rate.is_busy() && lane.scouting.until <= now;
             if slots == 0 || !(is_seeking || scouts) {
                 continue;
@@ -210,7 +216,8 @@ impl FetchSchedule {
         if lanes.len() < 2 {
             return block_requests;
         }
-        // From the end of the slow supplier's queue, so that the two seldom send the same block.
+        // Repeat late requests at a faster supplier. Start from the end of the slow supplier's queue, so that the two
+        // seldom send the same block.
         for (id, need) in self.needs.iter_mut().rev() {
             let Some((holder, since)) = need.last_block_request() else { continue };
             let slow = lanes.iter().find(|(lane, _)| *lane == holder).map(|(_, lane)| lane.rate.forecast(now));
@@ -260,8 +267,8 @@ impl FetchSchedule {
         delivering.count() > 1 && self.lanes.values().any(|lane| lane.rate.is_busy())
     }
 
-    /// The blocks for which more suppliers are needed. The known suppliers have a head start, so that unknown peers
-    /// needn't learn the CID.
+    /// Returns the blocks for which more suppliers should be searched. Known suppliers get a head start, so that the
+    /// CID isn't needlessly revealed to other peers.
     pub(super) fn unsupplied(&self) -> Vec<Cid> {
         let now = Instant::now();
         let head_start = if self.lanes.is_empty() { Duration::ZERO } else { HEAD_START };
@@ -270,12 +277,12 @@ impl FetchSchedule {
         sought.chain(oldest.filter(|need| now - need.begun >= SLOW_AFTER)).map(|need| need.cid.clone()).collect()
     }
 
-    /// The number of sought blocks for which at least one request has failed.
+    /// Returns the number of blocks that have no proven supplier, and for which at least one request has failed.
     pub(super) fn lacking(&self) -> usize {
         self.needs.values().filter(|need| need.sought_since.is_some() && !need.misses.is_empty()).count()
     }
 
-    /// The block that holds the fetch up, and a line for each supplier with its response.
+    /// Returns the block that is delaying the fetch, and a line with each supplier's last response.
     pub(super) fn report(&self) -> Option<(Cid, impl Iterator<Item = String>)> {
         let oldest = self.needs.values().next().filter(|need| need.begun.elapsed() >= SLOW_AFTER);
         let need = self.needs.values().find(|need| need.sought_since.is_some()).or(oldest)?;
@@ -396,7 +403,8 @@ impl SupplierEntry {
         if *self.last_miss.insert(miss) == FetchFailure::Absent {
             return None;
         }
-        // Some suppliers don't respond for a block that they lack, so a failed probe doesn't stop block requests.
+        // For a retained supplier, only a failed block request stops further block requests. A failed probe doesn't,
+        // since some suppliers never respond if they don't have the block.
         if self.retention == SupplierRetention::Passing {
             self.state = SupplierState::Dormant;
         } else if wanted == WantType::Block {
@@ -418,7 +426,7 @@ impl Default for Backoff {
 }
 
 impl Backoff {
-    /// Begins a pause of twice the last one.
+    /// Starts the next backoff period, twice as long as the previous one but at most `pause_max`.
     pub(super) fn extend(&mut self, now: Instant, pause_max: Duration) {
         self.until = now + (PAUSE_MIN * 2_u32.saturating_pow(self.count)).min(pause_max);
         self.count = self.count.saturating_add(1);
@@ -432,7 +440,7 @@ const HEAD_START: Duration = Duration::from_secs(1);
 /// Once a block has taken this long, the fetch searches for faster suppliers.
 const SLOW_AFTER: Duration = Duration::from_secs(10);
 
-/// No block is late before this time.
+/// The extra delay before a block request counts as late, to allow for network jitter.
 const JITTER: Duration = Duration::from_millis(30);
 
 const PAUSE_MIN: Duration = Duration::from_secs(1);
@@ -442,15 +450,16 @@ const PAUSE_MAX: Duration = Duration::from_secs(15);
 /// The average time between the repeated probes of one supplier.
 const REPEAT_GAP: Duration = Duration::from_millis(200);
 
-/// The most concurrent probes of one supplier.
+/// The maximum number of concurrent probes to one supplier.
 const PROBES_MAX: usize = 8;
 
-/// With more pairs of block and supplier than this, checking all of them after each response would saturate a
-/// processor.
+/// The number of (block, supplier) pairs above which suppliers are checked less often. Checking more pairs after each
+/// response would saturate a CPU core.
 const PAIRS_MAX: usize = 4_096;
 
-/// Beyond [`PAIRS_MAX`], how long a passing supplier is skipped once no more probes are due for it.
+/// With more than [`PAIRS_MAX`] pairs, how long a `Passing` supplier is skipped once no more probes are due for it.
 const REST: Duration = Duration::from_secs(1);
 
-/// Enough for the connected peers that are asked, and the providers of several look-ups.
+/// The number of suppliers per fetch at which a newly discovered one must evict another. It fits the connected peers
+/// that are asked, plus the providers from several lookups.
 const LANES_MAX: usize = 384;

@@ -36,11 +36,11 @@ pub(super) struct SupplierSearch {
     root: Cid,
     pub(super) dispatch: FetchDispatcher,
     contacts: Mutex<HashMap<PeerId, Weak<PeerSupplier>>>,
-    /// The last response of each finder, by its name.
+    /// The last lookup result from the DHT and from each router, keyed by the name shown in reports.
     pub(super) findings: Mutex<BTreeMap<String, ProviderFinderResult>>,
 }
 
-/// A finder's last response.
+/// The result of the last provider lookup in the DHT or at one router.
 #[derive(Clone, Debug)]
 pub(super) enum ProviderFinderResult {
     Pending,
@@ -72,16 +72,17 @@ impl SupplierSearch {
         Self { candidates, root, dispatch, contacts, findings: Mutex::new(findings) }
     }
 
-    /// Never returns.
+    /// Searches for suppliers, and dispatches the fetch's requests. Never returns.
     pub(super) async fn run(&self) {
         self.add_named(&self.candidates.named);
         let finders = join_all(self.candidates.finders.iter().map(|finder| self.find(finder)));
-        // Known peers come first, for their head start.
+        // Poll `offer_known` first, so that the known peers are in the schedule in time to get their head start.
         join3(self.offer_known(), self.dispatch.run(), finders).await;
     }
 
     pub(super) fn add_named(&self, peers: &[PeerAddress]) {
-        // The first dial has all addresses of its peer.
+        // Record all addresses before scheduling any peer, so that a peer's first dial already tries all of its
+        // addresses.
         let contacts: Vec<_> = peers.iter().map(|named| self.contact(named.peer)).collect();
         contacts.iter().zip(peers).for_each(|(contact, named)| contact.learn(named.address.clone()));
         contacts.into_iter().for_each(|contact| self.dispatch.offer_anew(contact));
@@ -101,7 +102,8 @@ impl SupplierSearch {
         })
     }
 
-    /// Offers the peers of `swarm connect`. Gateways and other connected peers follow when more suppliers are needed.
+    /// Keeps adding the explicitly connected peers (`swarm connect`) to the schedule. Adds gateways and other connected
+    /// peers only when more suppliers are needed.
     async fn offer_known(&self) {
         let BlockSupplierCandidates { host, gateways, asks_connected, .. } = &*self.candidates;
         let mut unsupplied = self.dispatch.unsupplied.subscribe();
@@ -123,8 +125,8 @@ impl SupplierSearch {
         }
     }
 
-    /// Looks up providers for the unsupplied blocks one after another, and for the root, since many peers announce only
-    /// roots.
+    /// Keeps looking up providers at `finder` for the blocks that need more suppliers, a few at a time. Also looks up
+    /// the root, since many peers announce only roots.
     async fn find(&self, finder: &ProviderFinder) {
         let mut unsupplied = self.dispatch.unsupplied.subscribe();
         let mut lookups = FuturesUnordered::new();
@@ -158,7 +160,8 @@ impl SupplierSearch {
         }
     }
 
-    /// Ends when the block is supplied. Further providers of the root are still of use.
+    /// Looks up the providers of `cid` at `finder`. Stops early once the block has a supplier, unless it is the root,
+    /// whose providers are useful for the other blocks too.
     async fn look_up(&self, finder: &ProviderFinder, phase: LookupPhase, cid: &Cid) {
         let mut unsupplied = self.dispatch.unsupplied.subscribe();
         let lookup = async {
@@ -184,14 +187,14 @@ impl SupplierSearch {
         let mut findings = self.findings.lock();
         let finding = findings.entry(finder.name()).or_insert(ProviderFinderResult::Pending);
         match found {
-            // Leaves the result unchanged, because each change of a report costs a cluster write.
+            // Keep an earlier successful result, because each change of the fetch's report costs a cluster write.
             Ok(_) if matches!(*finding, ProviderFinderResult::Providers(1..)) && *cid != self.root => {}
             Ok(count) => *finding = ProviderFinderResult::Providers(count),
             Err(reason) => *finding = ProviderFinderResult::Failed(reason),
         }
     }
 
-    /// Returns the number of providers.
+    /// Adds the providers of `cid` that `router` returns to the schedule, and returns their number.
     async fn ask_router(&self, router: &DelegatedRouter, cid: &Cid) -> Result<usize, String> {
         let mut providers = router.providers(cid);
         let mut selection = ProviderSelection::default();
@@ -203,7 +206,8 @@ impl SupplierSearch {
         Ok(selection.count())
     }
 
-    /// Returns the number of providers, and of responses.
+    /// Adds the providers of `cid` from the DHT to the schedule. Returns the number of providers, and the number of DHT
+    /// responses.
     async fn ask_dht(&self, cid: &Cid) -> (Result<usize, String>, u32) {
         let (host, Some(name)) = (&self.candidates.host, cid.multihash()) else { return (Ok(0), 0) };
         let mut results = host.providers(*name);
@@ -241,11 +245,11 @@ const PERIOD: Duration = Duration::from_secs(1);
 
 const LOOKUP_PAUSE_MAX: Duration = Duration::from_secs(60);
 
-/// The most concurrent lookups of one fetch at one finder.
+/// The maximum number of concurrent provider lookups per fetch, in the DHT or at one router.
 const LOOKUPS_MAX: usize = 4;
 
-/// How long a later lookup keeps its permit for each response. With 16 permits for later lookups, a finder sends at
-/// most 64 responses a second to them.
+/// How long a repeated provider lookup keeps its permit after finishing, per response received. With 16 permits, this
+/// limits repeated lookups to 64 responses a second from the DHT, and from each router.
 const REST_PER_RESPONSE: Duration = Duration::from_millis(250);
 
 const CONNECTED_MAX: usize = 256;

@@ -10,7 +10,7 @@ pub(super) struct SupplierRate {
     latency: Duration,
     /// The time that each queued request adds, as a moving average.
     gap: Duration,
-    /// The time from which the next block was expected.
+    /// The earliest time at which the supplier's next block could be expected to arrive.
     due: Instant,
     in_flight: u32,
     window: u32,
@@ -32,7 +32,7 @@ impl SupplierRate {
         self.in_flight > 0
     }
 
-    /// How long one more request would take. The time grows while the supplier is silent.
+    /// Estimates how long an additional block request would take. The estimate grows while the supplier is silent.
     pub(super) fn forecast(&self, now: Instant) -> Duration {
         let late = if self.is_busy() { now - self.due } else { Duration::ZERO };
         self.latency + self.gap.max(late) * (self.in_flight + 1)
@@ -85,7 +85,8 @@ impl SupplierRate {
 
 const FIRST_WINDOW: u32 = 64;
 
-/// A longer queue at a supplier gains nothing, and holds up the other fetches from it.
+/// The queueing delay at a supplier above which the request window shrinks. A longer queue gains nothing, and delays
+/// other fetches from that supplier.
 const QUEUE_TIME_MAX: Duration = Duration::from_secs(3);
 
 const LATENCY_MAX: Duration = Duration::from_secs(10);

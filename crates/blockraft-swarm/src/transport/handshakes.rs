@@ -5,7 +5,8 @@ use std::net::{IpAddr, Ipv6Addr};
 
 use tokio::sync::oneshot;
 
-/// The oldest comes first. A newcomer is never refused, so silent connections keep nobody out.
+/// The incoming handshakes in progress, oldest first. A new connection evicts an old one instead of being refused, so
+/// silent connections can't lock out other peers.
 #[derive(Default)]
 pub(crate) struct PendingHandshakes(Vec<(Option<IpAddr>, oneshot::Sender<()>)>);
 

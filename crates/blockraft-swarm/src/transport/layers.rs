@@ -1,4 +1,5 @@
-//! The layers of one connection: TCP, perhaps WebSocket, perhaps the network's key, Noise and Yamux.
+//! The protocol stack of a connection: TCP, optionally WebSocket, optionally private network encryption, then Noise and
+//! Yamux.
 
 use std::io;
 
@@ -36,7 +37,7 @@ impl ConnectionLayers {
         Ok(Self { tls, network, noise: noise::Config::new(key).map_err(io::Error::other)? })
     }
 
-    /// A transport for IP addresses, without a filter or a time limit.
+    /// Builds a transport for IP addresses, without a dial filter or a timeout. It uses WebSocket if `server` is given.
     pub(super) fn stack(&self, server: Option<WebSocket>) -> Boxed<MuxedConnection> {
         let tls = self.tls.clone();
         let network = self.network;
@@ -47,7 +48,8 @@ impl ConnectionLayers {
             .authenticate(self.noise.clone())
             .multiplex(Yamux)
             .map(|(peer, muxer), _| (peer, StreamMuxerBox::new(muxer)))
-            // The left variant of an error comes from the underlying transport.
+            // The error is a nested `Either`, whose left variants come from the lower layers. Anything else is a Noise
+            // or Yamux handshake failure.
             .map_err(move |error| match error.left().and_then(|error| error.left()) {
                 Some(below_noise) => below_noise.left_or_else(io::Error::from),
                 None => failure.into(),
@@ -56,7 +58,8 @@ impl ConnectionLayers {
     }
 }
 
-/// Checks the greeting. Otherwise the bytes of a peer with another key would be read as a length, and both sides wait.
+/// Adds the WebSocket and private network layers to `socket`, and checks the peer's multistream greeting. Without that
+/// check, the bytes from a peer with a different key would be read as a length, and both sides would hang.
 async fn below_noise(
     mut socket: Box<dyn Socket>,
     server: Option<WebSocket>,
@@ -67,7 +70,8 @@ async fn below_noise(
         socket = websocket::open(socket, server, tls).await?;
     }
     if let Some(network) = network {
-        // A peer without a key greets in the clear, with fewer bytes than the nonce that is due.
+        // Fail early on a plaintext greeting. A peer without a key sends only that, which is shorter than the expected
+        // nonce, so the handshake would hang.
         let mut rest = GREETING.iter();
         let mut differs = false;
         let keyed = checked(socket, move |bytes| {
@@ -80,5 +84,5 @@ async fn below_noise(
     Ok(Box::new(checked(socket, move |bytes| bytes.iter().zip(&mut rest).all(|(read, due)| read == due))))
 }
 
-/// The first bytes that each side sends.
+/// The multistream-select header, which each side sends first.
 const GREETING: &[u8] = b"\x13/multistream/1.0.0\n";

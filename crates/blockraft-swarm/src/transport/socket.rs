@@ -10,7 +10,7 @@ pub(crate) trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Socket for S {}
 
-/// A socket whose read fails unless `accepts` takes the bytes.
+/// Wraps `socket` so that a read fails if `accepts` returns `false` for the bytes read.
 pub(super) fn checked(socket: impl Socket, accepts: impl FnMut(&[u8]) -> bool + Send + Unpin) -> impl Socket {
     CheckedSocket { socket, accepts }
 }

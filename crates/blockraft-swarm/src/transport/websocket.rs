@@ -30,7 +30,7 @@ pub(super) fn connector(roots: RootCertStore) -> Result<TlsConnector, rustls::Er
     Ok(Arc::new(config).into())
 }
 
-/// Follows no redirect.
+/// Performs the WebSocket client handshake on `socket`, over TLS if `server` requires it. Redirects aren't followed.
 pub(super) async fn open(
     mut socket: Box<dyn Socket>,
     server: WebSocket,
@@ -65,7 +65,8 @@ pub(super) async fn open(
     Ok(Box::new(WebSocketStream { incoming: incoming.boxed().into_async_read(), idle: Some(sender), sending: None }))
 }
 
-/// Each write is one message. After an error or the close, the sender is in neither field.
+/// A byte stream over WebSocket, which sends each write as one message. The sender is in `idle` or `sending`, or in
+/// neither after an error or a close.
 struct WebSocketStream {
     incoming: IntoAsyncRead<BoxStream<'static, io::Result<Vec<u8>>>>,
     idle: Option<WebSocketSender>,
@@ -111,5 +112,6 @@ impl AsyncWrite for WebSocketStream {
 
 const RESPONSE_BYTES_MAX: usize = 32 << 10;
 
-/// A frame of Noise has 64 KiB, and a peer may join several.
+/// The maximum size of an incoming WebSocket message. A Noise frame has up to 64 KiB, and a peer may put several into
+/// one message.
 const MESSAGE_BYTES_MAX: usize = 4 << 20;

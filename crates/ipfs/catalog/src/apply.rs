@@ -41,7 +41,7 @@ pub(crate) struct ApplyContext<'a> {
     pub(crate) cold: TieringRecordOverlay,
     pub(crate) sessions: SessionTableOverlay<'a>,
     pub(crate) imports: ImportTableOverlay<'a>,
-    /// The entry with the first [`CollectOlder`](DagCommand::CollectOlder).
+    /// The index of the first entry with a [`CollectOlder`](DagCommand::CollectOlder) command, if there has been one.
     pub(crate) collects_since: Option<LogIndex>,
 }
 
@@ -51,7 +51,7 @@ pub(crate) struct ApplyResult {
     pub(crate) sessions: ChangedSessions,
     pub(crate) imports: ChangedImports,
     pub(crate) collects_since: Option<LogIndex>,
-    /// As [`ApplyContext::newest_import`] after the last entry.
+    /// The value of [`ApplyContext::newest_import`] after the last entry.
     pub(crate) newest_import: Option<LogIndex>,
     pub(crate) changed_pins: Vec<PinId>,
     pub(crate) tier: Option<BucketTier>,
@@ -83,7 +83,8 @@ impl<'a> ApplyContext<'a> {
             self.cold.begin(CommandPosition::of(position.index, 0));
             self.cold.members_changed();
             self.pins().forget_clocks().map_err(|source| ApplyError::Row { position, source })?;
-            // A leader's first entry is blank. Only a forced recovery begins a term with a configuration.
+            // Start a new bucket epoch after a forced recovery. Only a recovery begins a term with a membership entry;
+            // a leader's first entry is blank.
             if applied.term < position.term {
                 self.cold.begin_epoch(entry.head.chain);
             }
@@ -162,7 +163,8 @@ impl<'a> ApplyContext<'a> {
         Ok((settled, effect))
     }
 
-    /// Like [`settle`](Self::settle). A session stores [`Outcome::Nothing`] for the command, whatever its outcome.
+    /// Like [`settle`](Self::settle), for a `DagCommand`. The session records [`Outcome::Nothing`] for it, whatever its
+    /// real outcome.
     fn settle_dag(
         &mut self,
         position: Position,
@@ -238,7 +240,8 @@ impl<'a> ApplyContext<'a> {
         }
     }
 
-    /// Removes blocks that no pin covers and no open import needs, if an entry before `before` put them.
+    /// Garbage-collects those of `names` that no pin covers, no open import needs, and that were last put by an entry
+    /// before `before`.
     fn collect(
         &mut self,
         position: Position,
@@ -252,7 +255,8 @@ impl<'a> ApplyContext<'a> {
         }
         let oldest_import = self.imports.oldest().unwrap_or(position.index);
         if oldest_import < since {
-            // Nodes have reported blocks as present to this import without renewing their rows.
+            // Collect nothing while an import is open that predates the first `CollectOlder`: nodes told it that blocks
+            // were present without renewing their records, so it may depend on old blocks.
             return Ok(DagOutcome::CollectionHeld);
         }
         let before = before.min(oldest_import);
@@ -272,7 +276,8 @@ impl<'a> ApplyContext<'a> {
         Ok(DagOutcome::Collected { blocks, bytes })
     }
 
-    /// The entry that opened the newest open import, once rows have to be renewed for imports.
+    /// Returns the log index that opened the newest open import. `None` before the first `CollectOlder`, since imports
+    /// needn't renew block records until then.
     fn newest_import(&self) -> Option<LogIndex> {
         self.collects_since.and_then(|_| self.imports.newest())
     }
@@ -330,7 +335,7 @@ impl<'a> ApplyContext<'a> {
         Ok((done, Some(PayloadChange::Dead { multihash, length })))
     }
 
-    /// Whether an entry so far has begun a comparison of the members' catalogs.
+    /// Whether any entry applied in this batch has started an audit, which compares the members' catalogs.
     pub(crate) fn begins_audit(&self) -> bool {
         let store = &self.gradual.store;
         store.totals.is_some() && store.records.changed(&self.keys.reference(AUDIT_ROUND)).is_some()

@@ -1,4 +1,4 @@
-//! Applies request commands, and records their outcomes in sessions.
+//! Applies each `RequestCommand`, and records its outcome in the client's session so that a retry gets the same result.
 
 use blockraft_types::{Position, RequestId};
 
@@ -18,7 +18,7 @@ use crate::pins::pin_root::PinRoot;
 use crate::pins::pin_rules::{OwnerFilter, PinRules};
 use crate::storage::consistent_view::ReadRowError;
 
-/// One request command, with its position in the log.
+/// The state needed to apply one `RequestCommand`, including its position in the log.
 pub(crate) struct RequestCommandContext<'run, 'view> {
     pub(crate) pins: PinRules<'run, 'view>,
     pub(crate) imports: &'run mut ImportTableOverlay<'view>,
@@ -110,7 +110,7 @@ impl RequestCommandContext<'_, '_> {
             RequestCommand::ReleasePin(pin) => pins.gradual.release(pins.dag, &pin),
             RequestCommand::Owner(owner, change) => pins.change_owner(position.index, &owner, change),
             RequestCommand::Refund { names, through } => pins.gradual.refund(pins.dag, &names, through),
-            // `settle` has already removed the author, and no command has two authors.
+            // Refuse a nested author: `settle` has already unwrapped one, and a valid command has at most one.
             RequestCommand::Authored(_) => Ok(DagOutcome::NotAllowed),
             RequestCommand::ReplacePin { old, new } => pins.replace(&old, &new),
             RequestCommand::FinishReplacement { old, new } => pins.gradual.finish_replacement(pins.dag, old, new),
@@ -142,7 +142,8 @@ impl RequestCommandContext<'_, '_> {
             || matches!(command, RequestCommand::Owner(..) | RequestCommand::Refund { .. })
     }
 
-    /// The outcome of a repeated command. If the request's pin has been removed since, it isn't opened again.
+    /// Reconstructs the outcome of a retried command from the outcome recorded for its `first` execution. A pin that
+    /// has been removed since isn't recreated.
     fn recall(&self, command: &RequestCommand, first: RecordedOutcome) -> Result<DagOutcome, ReadRowError> {
         let refused = DagOutcome::Refused { outcome: first.outcome };
         let Some(code) = StoredOutcomeCode::from_stored(first.outcome) else { return Ok(refused) };
@@ -156,7 +157,8 @@ impl RequestCommandContext<'_, '_> {
             ) => {
                 match self.pins.joined(request)? {
                     None => DagOutcome::PinAbsent,
-                    // Another client has opened the pin again.
+                    // The pin doesn't have this request's notes, so the original was removed and another client has
+                    // created a new one.
                     Some((_, pin)) if !request.waits && !pin.notes.includes(&request.notes) => DagOutcome::PinAbsent,
                     Some((pin, _)) if code == StoredOutcomeCode::AlreadyPinned => DagOutcome::AlreadyPinned { pin },
                     Some((pin, _)) => DagOutcome::PinExists { pin },

@@ -1,8 +1,9 @@
-//! Checks of a catalog: its digest, a recount of its holds, and the completeness of a DAG.
+//! Consistency checks for a catalog: its digest, a recount of the references that protect pinned blocks, and the
+//! completeness of a DAG.
 //!
-//! Members coordinate a comparison of their catalogs (an audit) through reserved references. The entry that sets
-//! [`AUDIT_ROUND`] is the position at which each member [takes a view](crate::CatalogReader::on_audit). While
-//! [`AUDIT_ALARM`] exists, no block is collected.
+//! Members coordinate a comparison of their catalogs (an audit) through reserved references. Each member [takes a
+//! view](crate::CatalogReader::on_audit) of its catalog at the entry that sets [`AUDIT_ROUND`]. While [`AUDIT_ALARM`]
+//! exists, no block is garbage-collected.
 
 mod dag_check;
 mod digest;

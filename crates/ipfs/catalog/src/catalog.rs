@@ -31,7 +31,7 @@ use blockraft_table::table::{Change, KeyRange, ReadError, Table, View, WriteBatc
 
 /// The replicated state machine of one group: the set of visible blocks.
 ///
-/// One owner applies committed entries in log order. [`readers`](Self::reader) and [`flushers`](Self::flusher) work
+/// A single task applies committed entries in log order. [`readers`](Self::reader) and [`flushers`](Self::flusher) work
 /// concurrently, from any thread.
 #[derive(Debug)]
 pub struct Catalog<T: Table> {
@@ -39,13 +39,14 @@ pub struct Catalog<T: Table> {
     keys: KeySpace,
     genesis: ChainDigest,
     state: CatalogState,
-    /// The configuration of the last membership entry, with the index of the entry.
+    /// The latest applied membership, with the index of its log entry.
     membership: Option<(LogIndex, Membership)>,
     sessions: Sessions,
     session_limits: SessionLimits,
     imports: OpenImports,
     import_limits: ImportLimits,
-    /// The entry with the first [`CollectOlder`](crate::DagCommand::CollectOlder).
+    /// The index of the first entry with a [`CollectOlder`](crate::DagCommand::CollectOlder) command, if there has been
+    /// one.
     collects_since: Option<LogIndex>,
     step_limits: PinStepLimits,
     tier: Option<BucketTier>,
@@ -75,7 +76,7 @@ pub enum OpenError {
         #[source]
         source: DecodeRecordError,
     },
-    /// The table has rows and no state: the state record was removed.
+    /// The table has block records but no state record, so the state record must have been removed.
     #[error("the catalog's table contains entries but no state record")]
     StateMissing,
     /// The old state, replaced by a snapshot, can't be removed.
@@ -105,8 +106,9 @@ impl<T: Table> Catalog<T> {
     ///
     /// `genesis` is the chain digest before the group's first entry.
     ///
-    /// After a crash, the table may be behind the last applied entry: apply entries again from [`state`](Self::state)
-    /// on. If a crash interrupted the removal of the state that a snapshot replaced, the removal is finished here.
+    /// After a crash, the table may not contain the last applied entries, so reapply the entries after
+    /// [`state`](Self::state). If a crash interrupted the removal of the state that a snapshot replaced, the removal is
+    /// finished here.
     ///
     /// # Errors
     /// The table holds the catalog of another log or of a newer release, is damaged, or can't be read or written.
@@ -166,7 +168,8 @@ impl<T: Table> Catalog<T> {
 
     /// Whether the state was installed from a snapshot, and no entry has been applied since.
     ///
-    /// In this case a log that ends before the state is not damaged: a crash interrupted the installation.
+    /// If so, a log that ends before the catalog's position doesn't indicate damage, only a crash during the
+    /// installation.
     #[must_use]
     pub fn is_installed(&self) -> bool {
         self.installed == Some(self.state.position)
@@ -295,20 +298,21 @@ impl<T: Table> Catalog<T> {
         self.shared.table().has_memory_capacity()
     }
 
-    /// A reader, for any thread.
+    /// Returns a handle for reading the catalog from any thread.
     #[must_use]
     pub fn reader(&self) -> CatalogReader<T> {
         CatalogReader::new(Arc::clone(&self.shared), self.keys)
     }
 
-    /// A flusher, for any thread.
+    /// Returns a handle for flushing the catalog to disk from any thread.
     #[must_use]
     pub fn flusher(&self) -> CatalogFlusher<T> {
         CatalogFlusher::new(Arc::clone(&self.shared))
     }
 
-    /// Applies committed entries in one batch of the table, together with the new position. A batch ends early only after
-    /// an entry that begins an [audit](crate::audit), or once it has the records of tens of thousands of blocks.
+    /// Applies committed entries, and writes their changes and the new log position to the table in one batch. A batch
+    /// ends early only after an entry that begins an [audit](crate::audit), or once it has the records of tens of
+    /// thousands of blocks.
     ///
     /// The first entry must follow the last applied entry. The result does not depend on how entries are split over
     /// calls.
@@ -398,7 +402,8 @@ impl<T: Table> Catalog<T> {
         Ok(())
     }
 
-    /// The entry that opened the newest open import, once rows have to be renewed for imports.
+    /// Returns the log index that opened the newest open import. `None` before the first `CollectOlder`, since imports
+    /// needn't renew block records until then.
     fn newest_import(&self) -> Option<LogIndex> {
         self.collects_since.and_then(|_| self.imports.newest())
     }
@@ -443,6 +448,6 @@ fn read_state(view: &dyn View, keys: KeySpace, genesis: ChainDigest) -> Result<S
     Ok(record)
 }
 
-/// A batch ends once this many rows, `BlockRefs` and shared holds are in memory. The limit is needed because a pin step
-/// is a tiny entry that touches thousands of records.
+/// The number of cached block, `BlockRefs` and shared pin records above which a write batch is finished early. The
+/// limit is needed because one step of a pin is a tiny log entry that touches thousands of records.
 const CACHED_MAX: usize = 1 << 16;

@@ -9,7 +9,7 @@
 //!
 //! - links between blocks, reported by clients that can decode the blocks;
 //! - pins, each of which protects one block or the whole DAG below a root;
-//! - imports, which protect blocks from garbage collection if they are put or found while the import is open.
+//! - imports, which protect blocks from garbage collection if they are put or looked up while the import is open.
 //!
 //! There are two kinds of pins. An immediate pin is created by one [command](Command::Pin), which traverses the whole
 //! DAG. A [gradual pin](GradualPin) pins and unpins a DAG of any size in many steps of limited cost.
@@ -57,8 +57,8 @@
 //! 1. Apply every committed entry in log order, including entries without a command, starting from [`Catalog::state`].
 //! 2. Stop the member on any [`ApplyError`]. Never skip an entry.
 //! 3. Perform the effects in order. After a restart, entries after the catalog's position are reapplied and produce
-//!    their effects again. Earlier effects are not repeated, so rebuild any state derived from them from the rows and
-//!    the log.
+//!    their effects again. Earlier effects are not repeated, so rebuild any state derived from them from the block
+//!    records and the log.
 //! 4. Compact the log only up to a position returned by a [`CatalogFlusher`].
 //! 5. If a member needs compacted entries, transfer a snapshot: read it from another member with a [`CatalogExport`],
 //!    receive it with a [`SnapshotImporter`], and [install](Catalog::install) it between two entries. If the catalog is
@@ -73,7 +73,7 @@
 //!
 //! - Per batch: 4,096 commands, 4 MiB, 16 recursive pins set or removed, and 64 KiB per inlined block ([`BatchLimits`]
 //!   can be lower).
-//! - Per page of a listing: 1,000 rows.
+//! - Per page of a listing: 1,000 items.
 //! - Sessions: 4,096, with 4,096 outcomes in each and 131,072 in all. Beyond a limit the least recently used session
 //!   expires.
 //! - Imports: 1,024. Further imports are rejected.

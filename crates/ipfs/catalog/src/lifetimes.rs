@@ -1,4 +1,4 @@
-//! Pin lifetimes: expiry, and the pins that a reference retains as its versions.
+//! Pin lifetimes: expiry, and the pins that keep a reference's recent targets (its versions).
 
 pub(crate) mod clocks;
 pub(crate) mod command;

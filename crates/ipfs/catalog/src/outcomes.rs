@@ -1,4 +1,4 @@
-//! The results of commands and entries.
+//! The results of applying commands and log entries to the catalog.
 
 pub mod applied;
 pub mod dag_outcome;

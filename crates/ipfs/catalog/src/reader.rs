@@ -1,4 +1,4 @@
-//! Reading a catalog while entries are applied to it.
+//! Reads a catalog concurrently with the application of log entries.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
@@ -28,8 +28,8 @@ use blockraft_table::table::{Table, View};
 
 /// Reads a catalog, from any thread.
 ///
-/// Every result shows the state between two entries and names the last entry applied by then. No reader ever sees half
-/// an entry.
+/// Every result reflects the state between two log entries, and reports the last entry applied by then. A reader never
+/// sees a partially applied entry.
 #[derive(Debug)]
 pub struct CatalogReader<T: Table> {
     shared: Arc<SharedCatalog<T>>,
@@ -45,12 +45,12 @@ pub struct ValueAtLogPosition<V> {
     pub value: V,
 }
 
-/// Part of a listing.
+/// One page of a listing of blocks.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BlockRowPage {
     /// Visible blocks in the order of their multihashes.
     pub rows: Vec<(Multihash, BlockRecord)>,
-    /// The `after` for the next page; `None` at the end of the listing.
+    /// The cursor to pass as `after` to get the next page; `None` on the last page.
     pub next: Option<Multihash>,
 }
 
@@ -64,8 +64,8 @@ pub enum DagCompleteness {
     },
     /// Blocks or links are missing.
     Incomplete {
-        /// The missing parts, as far as recorded links lead: nearest to the root first, and at most as many as
-        /// requested. Blocks below a missing block appear only once its links are recorded.
+        /// The missing blocks and links that are reachable through recorded links: nearest to the root first, and at
+        /// most as many as requested. Blocks below a missing block appear only once its links are recorded.
         missing: Vec<MissingDagNode>,
     },
     /// The pin would cover more than the [limits](crate::PinLimits) allow.
@@ -77,7 +77,7 @@ impl<T: Table> CatalogReader<T> {
         Self { shared, group }
     }
 
-    /// The last applied entry and the totals, without access to the table.
+    /// Returns the last applied entry and the block totals, without reading the table.
     ///
     /// Later reads never show an older state.
     #[must_use]
@@ -85,15 +85,16 @@ impl<T: Table> CatalogReader<T> {
         self.shared.applied()
     }
 
-    /// The gradual pins that changed since an earlier poll, without reading the table. The first poll finds none.
+    /// Returns the gradual pins that changed since the poll that returned `seen`, without reading the table. The first
+    /// poll returns none.
     ///
-    /// Later reads show the changes.
+    /// Pins read after this call reflect the reported changes.
     #[must_use]
     pub fn changed_pins(&self, seen: Option<u64>) -> ChangedPins {
         self.shared.changed_pins(seen)
     }
 
-    /// The row of a block; `None` if the block is not visible.
+    /// Reads a block's record; `None` if the block isn't in the catalog.
     ///
     /// # Errors
     /// The table is damaged or can't be read; never because a block is absent.
@@ -105,14 +106,16 @@ impl<T: Table> CatalogReader<T> {
 
     /// A hint whether a block is visible, for a fraction of the cost of [`visible`](Self::visible).
     ///
-    /// The hint has no position. It may be wrong while a snapshot is installed, or if the table can't be read.
+    /// The result isn't tied to a log position. It may be wrong while a snapshot is being installed, or if the table
+    /// can't be read.
     #[must_use]
     pub fn seems_visible(&self, multihash: &Multihash) -> bool {
         let key = self.group.in_slot(self.shared.slot()).row(multihash);
         self.shared.table().get(&key).is_ok_and(|row| row.is_some())
     }
 
-    /// The rows of many blocks at one moment, in the order of `multihashes`; `None` for invisible blocks.
+    /// Reads the records of many blocks from one consistent view, in the order of `multihashes`; `None` for a block
+    /// that isn't in the catalog.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -125,8 +128,8 @@ impl<T: Table> CatalogReader<T> {
         Ok(ValueAtLogPosition { position, value: rows_of(view.as_ref(), keys, multihashes)? })
     }
 
-    /// For each block, whether a row for it exists in the current state or in a snapshot in the other storage slot, so
-    /// that its payload is needed.
+    /// For each block, whether its payload is needed: whether the block is in the current catalog, or in a snapshot in
+    /// the inactive storage slot.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -134,16 +137,16 @@ impl<T: Table> CatalogReader<T> {
         self.row_names().include_many(multihashes)
     }
 
-    /// A view of which multihashes have rows at this moment.
+    /// Returns a point-in-time view of which blocks are in the catalog.
     ///
-    /// The call itself reads no rows: it is short enough for a lock that also blocks the application of entries, and
-    /// the look-ups can follow outside of the lock.
+    /// The call itself reads no records, so it is fast enough to make under a lock that blocks the application of
+    /// entries. The lookups can then happen outside the lock.
     #[must_use]
     pub fn row_names(&self) -> CatalogMultihashView<'_> {
         CatalogMultihashView::new(self.shared.table().view(), self.group)
     }
 
-    /// The catalog at this moment, for reading as a snapshot.
+    /// Returns a point-in-time view of the catalog, from which a snapshot can be read.
     ///
     /// # Errors
     /// [`ReadRowError::NoState`] before the first entry; otherwise as [`visible`](Self::visible).
@@ -155,8 +158,8 @@ impl<T: Table> CatalogReader<T> {
     ///
     /// `limit` is clamped to 1 to [`LIST_LIMIT_MAX`].
     ///
-    /// Each page shows one moment, but a listing of many pages does not: it contains each block once that was visible
-    /// throughout, and possibly blocks that appeared or vanished in between.
+    /// Each page is a consistent view, but a listing of several pages is not. A block that existed throughout is listed
+    /// exactly once, and one that was added or removed meanwhile may or may not be listed.
     ///
     /// # Errors
     /// As [`visible`](Self::visible). A page is never short unless [`BlockRowPage::next`] says so.
@@ -181,7 +184,7 @@ impl<T: Table> CatalogReader<T> {
         Ok(ValueAtLogPosition { position, value: block_refs_in(view.as_ref(), keys, multihash)? })
     }
 
-    /// The given DAG nodes whose links aren't recorded, in key order.
+    /// Returns those of `dag_nodes` whose links aren't recorded, sorted by id.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -210,12 +213,12 @@ impl<T: Table> CatalogReader<T> {
         Ok(ValueAtLogPosition { position, value: links_in(view.as_ref(), keys, dag_node)? })
     }
 
-    /// Whether a recursive pin of `root` would succeed, and the missing parts otherwise: the details of an
-    /// [`Outcome::Incomplete`](crate::Outcome::Incomplete).
+    /// Whether a recursive pin of `root` would succeed, and if not, which blocks and links are missing: the details of
+    /// an [`Outcome::Incomplete`](crate::Outcome::Incomplete).
     ///
     /// The result lists at most `limit` DAG nodes, clamped to 1 to [`LIST_LIMIT_MAX`].
     ///
-    /// The call walks as far as a pin command does, and takes as long.
+    /// The call traverses the same DAG nodes as a pin command would, and takes as long.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -224,7 +227,7 @@ impl<T: Table> CatalogReader<T> {
         Ok(ValueAtLogPosition { position, value: completeness })
     }
 
-    /// As [`reach`](Self::reach), with the visible blocks that the walk met.
+    /// Like [`reach`](Self::reach), but also returns the blocks that the traversal found.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -262,10 +265,10 @@ impl<T: Table> CatalogReader<T> {
         Ok(ValueAtLogPosition { position, value: imports })
     }
 
-    /// Visible blocks without a pin, for a collector.
+    /// Lists unpinned blocks, as candidates for garbage collection.
     ///
-    /// The call reads `limit` rows after `after`, clamped to 1 to [`LIST_LIMIT_MAX`], and omits blocks that are held. A
-    /// page may therefore be empty without being the last.
+    /// The call reads `limit` block records after `after`, clamped to 1 to [`LIST_LIMIT_MAX`], and omits blocks that
+    /// are pinned. A page may therefore be empty without being the last.
     ///
     /// The final decision is made when the command to [collect](crate::Command::Collect) a block is applied.
     ///
@@ -292,23 +295,24 @@ impl<T: Table> CatalogReader<T> {
         Ok(ValueAtLogPosition { position, value: BlockRowPage { rows, next } })
     }
 
-    /// Whether the row is older than an open import, so that the import may lose the block: see
-    /// [`unprotected`](Self::unprotected). The call reads no table.
+    /// Whether the block was last put or renewed before the newest open import began, so that the import doesn't
+    /// protect it from garbage collection: see [`unprotected`](Self::unprotected). Doesn't read the table.
     #[must_use]
     pub fn predates_import(&self, row: &BlockRecord) -> bool {
         row.created.index < self.shared.newest_import()
     }
 
-    /// Whether an import is open for which blocks have to be renewed. The call reads no table.
+    /// Whether any open import protects existing blocks only if their age is reset with a `Renew` command. Doesn't read
+    /// the table.
     #[must_use]
     pub fn protects_imports(&self) -> bool {
         self.shared.newest_import() != LogIndex::ZERO
     }
 
-    /// The blocks that an open import may lose after a node reported their presence, unless the node
-    /// [renews](crate::DagCommand::Renew) the blocks before.
+    /// Returns the blocks that garbage collection could remove even though an import is open. A node must
+    /// [renew](crate::DagCommand::Renew) them before it reports them as present.
     ///
-    /// `found` has visible blocks with their rows, as read before this call.
+    /// `found` contains the candidate blocks with their records, as read before this call.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -340,20 +344,22 @@ impl<T: Table> CatalogReader<T> {
         Ok(unpinned)
     }
 
-    /// The entry with the first [`CollectOlder`](crate::DagCommand::CollectOlder). From there on, a put of a present
-    /// block and the loss of the last pin renew the row. The call reads no table.
+    /// The index of the entry with the first [`CollectOlder`](crate::DagCommand::CollectOlder). From that entry on, a
+    /// block's age is reset when it is put again or loses its last pin. Doesn't read the table.
     #[must_use]
     pub fn collects_since(&self) -> Option<LogIndex> {
         self.shared.collects_since()
     }
 
-    /// How often a stored count was too low for a subtraction since the catalog was opened; 0 in an intact catalog.
+    /// The number of times that a stored counter would have dropped below its minimum since the catalog was opened.
+    /// Always 0 unless the catalog is corrupt.
     #[must_use]
     pub fn underflows(&self) -> u64 {
         self.shared.underflows()
     }
 
-    /// How many snapshots were installed since the catalog was opened. It rises before [`state`](Self::state) shows one.
+    /// The number of snapshots installed since the catalog was opened. It is incremented before [`state`](Self::state)
+    /// reflects the snapshot.
     #[must_use]
     pub fn installed_snapshots(&self) -> u64 {
         self.shared.installs()
@@ -376,7 +382,8 @@ impl<T: Table> CatalogReader<T> {
         self.shared.table().view()
     }
 
-    /// The position of the view, possibly ahead of [`state`](Self::state), and the keys of its rows.
+    /// Returns the last applied position in `view`, which may be ahead of [`state`](Self::state), and the key space of
+    /// the view's active storage slot.
     pub(crate) fn moment(&self, view: &dyn View) -> Result<(Position, KeySpace), ReadRowError> {
         let (record, keys) = moment_of(view, self.group)?;
         Ok((record.map_or(Position::ZERO, |record| record.state.position), keys))

@@ -1,8 +1,8 @@
-//! Shared holds: the recursive pins hold each DAG node once, however many of them cover the DAG node.
+//! Shared holds: one record protects (*holds*) a DAG node on behalf of all the recursive pins that cover it.
 //!
-//! A [share](share::DagNodeHoldRecord) names the *referrers* of its DAG node: the held parents, and the pins with that root. A
-//! new pin stops at DAG nodes that are *whole*, meaning that their entire subgraph is held, and a release stops at DAG
-//! nodes with another referrer. So both cost only the difference between two versions of a DAG.
+//! A [share](share::DagNodeHoldRecord) lists the *referrers* of its DAG node: the held parents, and the pins with that
+//! root. A new pin stops at DAG nodes that are *whole*, meaning that their entire subgraph is held, and a release stops
+//! at DAG nodes with another referrer. So both cost only the difference between two versions of a DAG.
 //!
 //! These invariants hold between any two commands:
 //!

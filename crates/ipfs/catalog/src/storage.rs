@@ -1,4 +1,4 @@
-//! The keys and records of the table, and views of it.
+//! How the catalog is stored in its key-value table: keys, records and consistent views.
 
 pub mod consistent_view;
 pub mod flusher;

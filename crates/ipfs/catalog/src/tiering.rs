@@ -1,4 +1,4 @@
-//! The records of tiered storage in a bucket: which pack holds each block, and which blocks wait for a pack.
+//! The records of tiered storage in a bucket: which pack holds each block, and which blocks are waiting to be packed.
 //!
 //! A catalog without a bucket has none of these records. `docs/design/bucket.md` has the rules and their reasons.
 

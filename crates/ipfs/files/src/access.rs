@@ -15,7 +15,7 @@ use crate::memory_budget::MemoryBudget;
 /// implementation returns a result for every block, in the order given, and never returns unverified blocks.
 #[async_trait]
 pub trait BlockAccess: Send + Sync {
-    /// Puts blocks, durably. A block may occur twice.
+    /// Stores blocks durably. `blocks` may contain duplicates.
     ///
     /// # Errors
     ///
@@ -36,12 +36,14 @@ pub trait BlockAccess: Send + Sync {
     /// [`BlockAccessError`] if the presence of any block is unknown.
     async fn has_blocks(&self, names: &[Multihash]) -> Result<Vec<bool>, BlockAccessError>;
 
-    /// Announces blocks that the caller will get soon. A slow source may fetch and hold them until the result is dropped.
+    /// Hints that the caller will soon get these blocks. A slow source may prefetch them, and cache them until the
+    /// returned guard is dropped.
     fn read_ahead(&self, _names: &[Multihash]) -> Option<Box<dyn Send>> {
         None
     }
 
-    /// The budget that transfers through this access draw on. A wrapper must pass it on.
+    /// The memory budget shared by all transfers that use this `BlockAccess`. A wrapper must return the budget of the
+    /// value that it wraps.
     #[doc(hidden)]
     fn memory_budget(&self) -> MemoryBudget {
         MemoryBudget::default()
@@ -60,7 +62,7 @@ pub struct BlockAccessError {
 }
 
 impl BlockAccessError {
-    /// An error with a cause.
+    /// Creates an error for the operation `attempt`, caused by `source`.
     pub fn new(attempt: &'static str, source: impl std::error::Error + Send + Sync + 'static) -> Self {
         Self { attempt, source: Arc::new(source) }
     }

@@ -26,9 +26,10 @@ use crate::writing::{BlockSink, WriteProgress, write};
 pub struct AddedFile {
     /// The root.
     pub cid: Cid,
-    /// Bytes of the file.
+    /// The file's length in bytes.
     pub file_size: u64,
-    /// Bytes of all blocks, with repeated blocks counted again: the size in a directory's link.
+    /// The total size in bytes of the file's blocks, counting a repeated block each time. A directory's link to the
+    /// file stores this size.
     pub total_size: u64,
 }
 
@@ -39,7 +40,7 @@ pub enum AddError {
     /// The stream can't be read.
     #[error("reading the file")]
     Read(#[source] io::Error),
-    /// The blocks can't be put.
+    /// The blocks can't be stored.
     #[error(transparent)]
     Access(#[from] BlockAccessError),
 }
@@ -122,7 +123,7 @@ pub(crate) async fn add_file_naming(
         };
         is_long |= file.pending_bytes() > SHORT_BYTES_MAX || rest.len() / chunk_bytes > SHORT_BLOCKS_MAX;
         let step = rest.split_to(rest.len().min(chunk_bytes.saturating_mul(STEP_CHUNKS_MAX)));
-        // Content-defined chunkers look at every byte.
+        // Content-defined chunkers scan every byte, so for a long file run them on a blocking thread.
         let is_slow = is_long && unixfs_options.chunker != Chunker::Fixed;
         let chunks = if file.is_throttled() { 1 } else { HASHED_AT_ONCE };
         builder = builder.with_batches_of(chunks);
@@ -144,7 +145,7 @@ pub(crate) async fn add_file_naming(
     Ok(AddedFile { cid: built.cid, file_size: built.file_size, total_size: built.total_size })
 }
 
-/// Blocks, with the memory reservation that covers them until the sink has charged them.
+/// Blocks, with the reservation that accounts for their memory until the sink charges them to the budget itself.
 type ReservedBlocks = (Vec<BlockWithCid>, MemoryReservation);
 
 fn append(builder: &mut FileBuilder, (leaves, reservation): (Vec<LeafBatch>, MemoryReservation)) -> ReservedBlocks {
@@ -153,7 +154,8 @@ fn append(builder: &mut FileBuilder, (leaves, reservation): (Vec<LeafBatch>, Mem
 
 async fn put(sink: &BlockSink, (blocks, mut reservation): ReservedBlocks, note: &mut impl FnMut(Multihash)) {
     for named in blocks {
-        // Released only after the sink has charged the block, so that no waiter gets the memory in between.
+        // Keep the block's reservation until the sink has charged the block to the budget, so that no waiting task
+        // takes that memory in between.
         let _reserved = reservation.split(named.block.bytes().len().min(reservation.bytes()));
         note(*named.block.multihash());
         sink.put(named.block).await;
@@ -168,8 +170,9 @@ impl AddedFile {
     }
 }
 
-/// The CPU can hash eight chunks in parallel.
+/// The number of chunks per hashing batch. The CPU can hash eight chunks in parallel.
 const HASHED_AT_ONCE: usize = 8;
 
-/// Limits the number of blocks in memory if chunks are tiny.
+/// The maximum number of chunks to split off in one step. This limits the number of blocks in memory if chunks are
+/// tiny.
 const STEP_CHUNKS_MAX: usize = 1024;

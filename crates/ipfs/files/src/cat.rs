@@ -30,8 +30,8 @@ pub enum CatError {
 
 /// Reads `range` of the file `root`, up to the end of the file at most. `0..u64::MAX` reads all.
 ///
-/// While the caller takes the bytes of one request, the next request is under way. Memory holds the blocks of both: 32 at
-/// most. Later blocks of the range are [announced](BlockAccess::read_ahead).
+/// While the caller consumes one batch of blocks, the next batch is being fetched, so at most 32 blocks are in memory.
+/// Later blocks of the range are [announced](BlockAccess::read_ahead).
 pub fn cat<'a, A: BlockAccess + Clone + 'a>(
     access: A,
     root: Cid,
@@ -40,11 +40,11 @@ pub fn cat<'a, A: BlockAccess + Clone + 'a>(
     cat_at(ConsumerReadRate::Fast, access, root, range)
 }
 
-/// How quickly the caller takes the bytes.
+/// How quickly the caller consumes the file's bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ConsumerReadRate {
     Fast,
-    /// Nothing is read ahead.
+    /// The caller is slow, so blocks are fetched one at a time, without read-ahead.
     Slow,
 }
 
@@ -68,13 +68,13 @@ struct CatState<'a, A> {
     access: A,
     read_rate: ConsumerReadRate,
     budget: MemoryBudget,
-    /// The charge for the memory of `reader`. Each piece in `ready` carries its own.
+    /// The budget reservation for the memory that `reader` uses. Each piece in `ready` has its own reservation.
     held: MemoryReservation,
     reader: FileReader,
     /// The bytes that are ready for the caller, possibly followed by an error.
     ready: VecDeque<Result<Bytes, CatError>>,
     fetching: Option<FetchFuture<'a>>,
-    /// Groups of announced blocks, each with its read-ahead.
+    /// Groups of blocks passed to `read_ahead`, each with the guard that keeps its prefetch alive.
     announced: Vec<(Vec<Multihash>, Box<dyn Send>)>,
     is_over: bool,
 }
@@ -123,7 +123,8 @@ impl<'a, A: BlockAccess + Clone + 'a> CatState<'a, A> {
         let kept = self.reader.held_bytes();
         let count = pieces.len();
         for (number, piece) in pieces.into_iter().enumerate() {
-            // A short piece keeps its whole block in memory, so the last piece carries the remainder.
+            // Even a short slice keeps its whole block in memory, so attach all of the remaining reservation to the
+            // last piece.
             let unassigned = self.held.bytes().saturating_sub(kept);
             let bytes = if number + 1 == count { unassigned.max(piece.len()) } else { piece.len() };
             self.ready.push_back(Ok(self.held.split(bytes).attach(piece)));
@@ -145,8 +146,8 @@ impl<'a, A: BlockAccess + Clone + 'a> CatState<'a, A> {
         }
     }
 
-    /// Fetches as many blocks as spare memory allows. If there is none, waits for the memory of one block, after all
-    /// ready bytes have been passed on.
+    /// Starts fetching as many of `cids` as fit in the budget's spare memory. If none fits, waits for enough memory for
+    /// one block, but only once the caller has consumed all ready bytes.
     fn begin_fetching(&mut self, mut cids: Vec<Cid>) {
         let access = self.access.clone();
         let spare = self.budget.spare();
@@ -177,13 +178,13 @@ impl<'a, A: BlockAccess + Clone + 'a> CatState<'a, A> {
         }
     }
 
-    /// The likely length of a needed block. `None` for the root.
+    /// Estimates a block's length from the size that its parent declares. Returns `None` for the root.
     fn expected_bytes(&self, cid: &Cid) -> Option<usize> {
         let size = self.reader.declared_size(cid)?.min(BLOCK_BYTES_MAX) as usize;
         Some(if cid.codec() == Codec::RAW || size <= LEAF_BYTES_MAX { size } else { BRANCH_BYTES })
     }
 
-    /// Announces the blocks after the `needed` ones, and ends the read-ahead of blocks that have been read.
+    /// Starts read-ahead for the blocks that follow the `needed` ones, and ends it for blocks that have been read.
     fn announce(&mut self, needed: &[Cid]) {
         let mut upcoming: Vec<Multihash> =
             self.reader.upcoming().take(BLOCKS_ANNOUNCED).filter_map(Cid::multihash).copied().collect();
@@ -216,13 +217,13 @@ async fn fetch_sized<A: BlockAccess>(access: &A, cids: &[Cid]) -> Result<(Vec<Bl
 /// whatever size a parent declares.
 const LEAF_BYTES_MAX: usize = 2 << 20;
 
-/// No node accepts longer blocks.
+/// The upper limit for a block's estimated size. No node accepts larger blocks.
 const BLOCK_BYTES_MAX: u64 = 64 << 20;
 
 /// The approximate size of the largest inner node in the usual layouts.
 const BRANCH_BYTES: usize = 64 << 10;
 
-/// The maximum number of blocks of a request.
+/// The maximum number of blocks fetched in one request.
 const BLOCKS_AHEAD: usize = 16;
 
 const BLOCKS_ANNOUNCED: usize = 4 * BLOCKS_AHEAD;

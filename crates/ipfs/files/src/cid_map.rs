@@ -16,20 +16,21 @@ pub struct CidMap {
     first: BTreeMap<CidKey, u64>,
     budget: MemoryBudget,
     memory: MemoryReservation,
-    /// Only the last table accepts new keys. A full table stays as it is, and gets a larger successor.
+    /// The on-disk tables for entries that don't fit in memory. Only the last accepts new keys; when it is full, a
+    /// larger one is appended.
     tables: Vec<SpilledHashTable>,
 }
 
 /// The last bytes of the SHA-256 hash of a CID. Zeros mark a free slot.
 type CidKey = [u8; KEY_BYTES];
 
-/// A hash table of buckets with linear probing, at most half full. A slot is a key and its number.
+/// An on-disk hash table with linear probing over buckets, at most half full. Each slot stores a key and its value.
 #[derive(Debug)]
 struct SpilledHashTable {
     file: SpillFile,
     buckets: u64,
     keys: u64,
-    /// Random, so that the author of a DAG can't choose the buckets.
+    /// Randomly seeded, so that the author of a DAG can't force its CIDs into the same bucket.
     hasher: RandomState,
 }
 
@@ -40,11 +41,11 @@ impl CidMap {
         Self { first: BTreeMap::new(), budget: budget.clone(), memory: budget.charge(0), tables: Vec::new() }
     }
 
-    /// The number of `cid`.
+    /// Returns the number stored for `cid`, if any.
     ///
     /// # Errors
     ///
-    /// A temporary file failed.
+    /// Reading a temporary file failed.
     pub fn get(&mut self, cid: &Cid) -> io::Result<Option<u64>> {
         let key = key_of(cid);
         let mut found = self.first.get(&key).copied();
@@ -56,11 +57,11 @@ impl CidMap {
         Ok(found)
     }
 
-    /// Stores `number` unless `cid` has a smaller one, and returns the previous number.
+    /// Stores `number` for `cid` unless a smaller number is already stored, and returns the previous number.
     ///
     /// # Errors
     ///
-    /// A temporary file failed.
+    /// Creating, reading or writing a temporary file failed.
     pub fn set_min(&mut self, cid: &Cid, number: u64) -> io::Result<Option<u64>> {
         let key = key_of(cid);
         if let Some(before) = self.first.get_mut(&key) {
@@ -91,12 +92,12 @@ impl CidMap {
     ///
     /// # Errors
     ///
-    /// A temporary file failed.
+    /// Creating, reading or writing a temporary file failed.
     pub fn add(&mut self, cid: &Cid) -> io::Result<bool> {
         Ok(self.set_min(cid, 0)?.is_none())
     }
 
-    /// Reserves the memory of one more entry, if the budget can spare it.
+    /// Reserves memory for one more in-memory entry if the budget can spare it, and returns whether it did.
     fn grow(&mut self) -> bool {
         let entries = self.first.len();
         let bytes = (self.first.len() + 1) * ENTRY_BYTES;
@@ -123,7 +124,7 @@ impl SpilledHashTable {
         self.buckets * BUCKET_SLOTS <= 2 * self.keys
     }
 
-    /// The offset of the slot for `key`, and the number in it.
+    /// Returns the file offset of the slot for `key`, and the value stored there; `None` if the slot is free.
     fn find(&mut self, key: &CidKey) -> io::Result<(u64, Option<u64>)> {
         let mut bucket = self.hasher.hash_one(key) % self.buckets;
         let mut slots = [0; BUCKET_BYTES];
@@ -151,12 +152,12 @@ const BUCKET_BYTES: usize = BUCKET_SLOTS as usize * SLOT_BYTES;
 /// Each table has this many times as many slots as the previous one.
 const GROWTH: u64 = 4;
 
-/// The memory of an entry, with its share of the tree.
+/// The approximate memory of one in-memory entry in bytes, including `BTreeMap` overhead.
 const ENTRY_BYTES: usize = 64;
 
 /// The number of entries that stay in memory even if the budget is used up, and the maximum number in memory.
 const ENTRIES_MIN: usize = 1 << 10;
 const ENTRIES_MAX: usize = 1 << 18;
 
-/// One map takes at most this fraction of the budget.
+/// One map uses at most 1/`BUDGET_SHARE` of the memory budget.
 const BUDGET_SHARE: usize = 32;

@@ -31,17 +31,19 @@ pub async fn decode_offloaded<T: Send + 'static>(cost: usize, work: impl FnOnce(
     });
     match receiver.await {
         Ok(done) => done.unwrap_or_else(|panic| resume_unwind(panic)),
-        // The runtime is shutting down, and drops this task too.
+        // The task was dropped without a result, so the runtime is shutting down. Wait until it drops this task too.
         Err(_) => pending().await,
     }
 }
 
-/// The bytes that a search for the links of a block has to parse. The content of a file's leaf isn't parsed.
+/// Estimates how many bytes must be parsed to find a block's links. The file data in a leaf isn't parsed, so it doesn't
+/// count.
 #[must_use]
 pub fn decoding_cost(codec: Codec, block: &[u8]) -> usize {
     match (codec, block) {
         (Codec::RAW, _) => 0,
-        // The data field, with its length as a varint.
+        // The block starts with the dag-pb data field (key 0x0a). Read the field's varint length, and subtract it from
+        // the cost.
         (Codec::DAG_PB, [0x0a, rest @ ..]) => {
             let digits = rest.iter().take(4).position(|byte| *byte < 0x80).map_or(0, |last| last + 1);
             let data = rest.iter().take(digits).rev().fold(0, |sum: usize, byte| (sum << 7) | usize::from(byte & 0x7f));
@@ -51,10 +53,10 @@ pub fn decoding_cost(codec: Codec, block: &[u8]) -> usize {
     }
 }
 
-/// The process decodes this many bytes at a time, or one larger block.
+/// The maximum number of bytes that the process decodes concurrently. A larger block is decoded on its own.
 const COST_MAX: usize = 2 << 20;
 
-/// Limits the work to eight threads.
+/// The minimum cost charged per decoding job, so that at most eight run at once.
 const COST_MIN: usize = COST_MAX / 8;
 
 static DECODING: Semaphore = Semaphore::const_new(COST_MAX);

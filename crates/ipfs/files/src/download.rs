@@ -13,13 +13,15 @@ use crate::access::BlockAccess;
 use crate::cat::{CatError, ConsumerReadRate, cat_at};
 use crate::memory_budget::{MemoryBudget, SLOW_AFTER};
 
-/// As [`cat`](crate::cat()), but the budget can take the blocks back between two pieces. The caller must keep polling
-/// while the stream is pending, and [charges](MemoryBudget::charge_buffer) the buffers in which it queues pieces.
+/// As [`cat`](crate::cat()), but the memory budget may reclaim the buffered blocks between two pieces; they are then
+/// read again. The caller must keep polling while the stream is pending, and must [charge](MemoryBudget::charge_buffer)
+/// any buffers in which it queues pieces to the budget.
 pub fn download<A: BlockAccess + Clone + 'static>(access: A, root: Cid, range: Range<u64>) -> PieceStream {
     FileDownload::new(access, root, range).into_stream()
 }
 
-/// As [`download`], but begins with `opened`, an access that holds blocks, and releases that too.
+/// As [`download`], but first reads through `opened`, which already has some of the blocks in memory. If the budget
+/// reclaims memory, `opened` is dropped too, and reading continues through `access`.
 pub fn download_opened<A, B>(opened: B, access: A, root: Cid, range: Range<u64>) -> PieceStream
 where
     A: BlockAccess + Clone + 'static,
@@ -29,7 +31,8 @@ where
     FileDownload { later, ..FileDownload::new(access, root, range) }.into_stream()
 }
 
-/// As [`download`], for the `bytes` of the block `name`, which the caller has read.
+/// As [`download`], for a single block whose `bytes` the caller has already read. `name` is its multihash, used to read
+/// it again if its memory is reclaimed.
 pub fn download_block<A: BlockAccess + Clone + 'static>(access: A, name: Multihash, bytes: Bytes) -> PieceStream {
     if bytes.len() <= COPY_BYTES {
         return stream::iter([Ok(bytes)]).boxed();
@@ -46,15 +49,17 @@ struct FileDownload<A> {
     access: A,
     budget: MemoryBudget,
     root: Cid,
-    /// The bytes that the caller hasn't taken.
+    /// The byte range of the file that hasn't been returned to the caller yet.
     range: Range<u64>,
-    /// The first bytes of `range`, and when they were read.
+    /// The buffered bytes at the start of `range`. `read_at` is when they were read.
     piece: Bytes,
     read_at: Instant,
-    /// The bytes after `piece`; `None` at first, and after a release.
+    /// The stream of the file's bytes after `piece`; `None` before the first read, and after the budget has reclaimed
+    /// the memory.
     later: Option<PieceStream>,
     read_rate: ConsumerReadRate,
-    /// The total size of the consecutive blocks that a slow client has taken quickly.
+    /// The number of bytes that the client has consumed since it was last slow. At `RECOVERY_BYTES`, read-ahead
+    /// resumes.
     quick_bytes: usize,
     permit: Option<OwnedSemaphorePermit>,
 }
@@ -111,7 +116,8 @@ impl<A: BlockAccess + Clone + 'static> FileDownload<A> {
                 Err(error) => return Some(Err(error)),
             }
         }
-        // A slice would keep the whole block in memory until the client has taken it.
+        // A slice keeps its whole block in memory until the client consumes it. So return one only to a fast client, if
+        // the budget allows, and otherwise copy a small piece.
         let length = self.piece.len();
         let lent = if self.read_rate == ConsumerReadRate::Fast && length > COPY_BYTES {
             self.budget.lend(length)
@@ -121,11 +127,11 @@ impl<A: BlockAccess + Clone + 'static> FileDownload<A> {
         let piece = if let Some(lent) = lent {
             lent.attach(std::mem::take(&mut self.piece))
         } else {
-            // The caller charges the buffers in which copies wait.
+            // The copy needs no reservation here: the caller charges the buffers in which it queues copies.
             Bytes::copy_from_slice(&self.piece.split_to(length.min(COPY_BYTES)))
         };
         if self.piece.is_empty() {
-            // An empty slice keeps its block too.
+            // Even an empty slice keeps its block in memory, so replace it.
             self.piece = Bytes::new();
         }
         self.range.start += piece.len() as u64;
@@ -154,8 +160,9 @@ impl<A: BlockAccess + Clone + 'static> FileDownload<A> {
     }
 }
 
-/// The length of a piece that is copied out of its block.
+/// The maximum size in bytes of a piece that is copied out of its block.
 const COPY_BYTES: usize = 32 << 10;
 
-/// A slow client gets read-ahead again after it has quickly taken more than socket buffers hold.
+/// The number of bytes that a slow client must consume quickly to get read-ahead again. It is more than socket buffers
+/// can absorb.
 const RECOVERY_BYTES: usize = 8 << 20;

@@ -23,7 +23,8 @@ use crate::resolve::{OpenRootError, ResolvePathError};
 use crate::tree::outline::TreeError;
 use crate::walk::DagVisitError;
 
-/// The kind of `error`, if it is an error of this crate or of a block store. Doesn't look for it among the causes.
+/// Returns the kind of `error` if it is an error type of this crate or of a block store. Doesn't search the source
+/// chain of other errors.
 pub fn known_kind(error: &(dyn Error + 'static)) -> Option<ErrorKind> {
     if let Some(error) = error.downcast_ref() {
         return Some(match error {

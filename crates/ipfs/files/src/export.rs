@@ -24,9 +24,9 @@ use crate::writing::WriteProgress;
 /// A summary of a finished CAR export.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ExportSummary {
-    /// Blocks in the file.
+    /// The number of blocks in the CAR file.
     pub blocks: u64,
-    /// Bytes of the file.
+    /// The length of the CAR file in bytes.
     pub bytes: u64,
 }
 
@@ -43,7 +43,7 @@ pub enum ExportError {
     /// The file can't be written.
     #[error("writing the CAR file")]
     Write(#[source] io::Error),
-    /// The [`ExportedCidSet`] or a temporary file failed.
+    /// An I/O error occurred in the [`ExportedCidSet`], or in a temporary file of the traversal.
     #[error("recording the exported blocks")]
     Record(#[source] io::Error),
 }
@@ -51,7 +51,8 @@ pub enum ExportError {
 /// Writes all blocks reachable from `roots`, each CID once, as Kubo does. Equal DAGs give equal files.
 ///
 /// `file` gets small writes, so it should be buffered. Blocks with unknown codecs count as blocks without links. The
-/// default limits of a walk hold: 4 million blocks, and about 4 MiB of links in each. [`export_large`] has neither.
+/// default traversal limits apply: 4 million blocks, and about 4 MiB of links per block. [`export_large`] has neither
+/// limit.
 ///
 /// # Errors
 ///
@@ -83,7 +84,8 @@ pub async fn export_large<A: BlockAccess + Clone>(
     write_dag(access, roots, file, LinksLimits::NONE, Some(record), watch).await
 }
 
-/// The file of [`export_large`] for a client that may be slow, as in [`download`](crate::download::download()).
+/// Streams the same CAR file as [`export_large`] to a client that may be slow. As in
+/// [`download`](crate::download::download()), the memory budget may reclaim buffered blocks.
 #[doc(hidden)]
 pub fn export_pieces<A: BlockAccess + Clone + 'static>(
     access: A,

@@ -38,7 +38,7 @@ pub(crate) async fn fetch<A: BlockAccess + ?Sized>(access: &A, cids: &[Cid]) -> 
     }
 }
 
-/// Runs a read up to the next result.
+/// Drives a sans-I/O reader to its next result: calls `step`, and fetches and supplies the blocks that it requests.
 pub(crate) async fn drive<A, M, T, E, F>(
     access: &A,
     machine: &mut M,

@@ -14,8 +14,8 @@ use crate::offload::{SHORT_BLOCKS_MAX, SHORT_BYTES_MAX, offload_if};
 
 /// The hash jobs of one upload. Results keep the order of the jobs.
 ///
-/// An upload reads ahead only while the budget covers all its jobs. It never waits for the budget: without a share of
-/// it, the upload alternates between reading and hashing.
+/// An upload reads further input only while every queued job has a permit from the read-ahead budget. It never waits
+/// for permits: without them, the upload alternates between reading and hashing.
 pub(crate) struct HashQueue<T> {
     budget: &'static Semaphore,
     jobs: FuturesOrdered<BoxFuture<'static, T>>,
@@ -31,7 +31,7 @@ pub(crate) enum UploadEvent<T, P> {
     Read(P),
 }
 
-/// The size of a job's input.
+/// The size of a hash job's input, in bytes and in blocks.
 #[derive(Clone, Copy)]
 pub(crate) struct HashJobSize {
     pub(crate) bytes: usize,
@@ -53,7 +53,8 @@ impl<T: Send + 'static> HashQueue<T> {
         self.jobs.push_back(offload_if(bytes > SHORT_BYTES_MAX || blocks > SHORT_BLOCKS_MAX, job).boxed());
     }
 
-    /// The result of the oldest job, or else of `reading`. A stalled sender delays no result.
+    /// Waits for the oldest hash job or for `reading`, and prefers the job if both are ready. A stalled sender
+    /// therefore never delays hash results.
     pub(crate) async fn next_or<F: Future<Output = P> + Unpin, P>(
         &mut self,
         reading: &mut PendingInputRead<F, P>,
@@ -81,7 +82,7 @@ impl<T: Send + 'static> HashQueue<T> {
     }
 }
 
-/// The read of one piece.
+/// A read of the upload's next piece of input, which may be in progress or finished.
 pub(crate) struct PendingInputRead<F, P> {
     future: F,
     has_begun: bool,
@@ -93,7 +94,8 @@ impl<F: Future<Output = P> + Unpin, P> PendingInputRead<F, P> {
         Self { future, has_begun: false, piece: None }
     }
 
-    /// Runs `work`. A read that has begun continues meanwhile, or its timeout would blame the sender for a slow store.
+    /// Runs `work` while continuing to poll the read, if it has started. Otherwise a slow store could make the read
+    /// time out as if the sender had stalled.
     pub(crate) async fn during<T>(&mut self, work: impl Future<Output = T>) -> T {
         let mut work = pin!(work);
         poll_fn(|context| {
@@ -115,8 +117,9 @@ impl<F: Future<Output = P> + Unpin, P> PendingInputRead<F, P> {
     }
 }
 
-/// The bytes that all uploads of the process may read ahead together. Many uploads keep the cores busy without it.
+/// The number of bytes that all uploads in the process may read ahead in total. With many uploads, the cores are busy
+/// even without read-ahead.
 pub(crate) static READ_AHEAD: Semaphore = Semaphore::const_new(8 << 20);
 
-/// About the memory of an empty block with its CID.
+/// The minimum read-ahead cost of a block in bytes: roughly the memory of an empty block with its CID.
 const BLOCK_BYTES_MIN: usize = 512;

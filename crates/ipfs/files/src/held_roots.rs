@@ -9,20 +9,20 @@ use crate::dag::links::links;
 use crate::missing::{MissingBlockSearchError, MissingBlockSearchLimits, missing};
 use crate::writing::{Written, put};
 
-/// The blocks of the first [`ROOTS_MAX`] roots.
+/// Buffers the blocks of a CAR file's first [`ROOTS_MAX`] roots, so that they can be stored last.
 #[derive(Debug, Default)]
 pub(crate) struct BufferedRootBlocks {
     names: Vec<Multihash>,
-    /// In the order of the file, each block once.
+    /// The root blocks found so far, in file order and without duplicates.
     held: Vec<BufferedRootBlock>,
 }
 
 #[derive(Debug)]
 struct BufferedRootBlock {
     block: Block,
-    /// Further copies in the file.
+    /// The number of additional copies of this block in the CAR file.
     repeated: u64,
-    /// The absent blocks below this root, including held-back roots; `None` if unknown.
+    /// The blocks of this root's DAG that aren't stored yet, which includes other buffered roots; `None` if unknown.
     lacks: Option<Vec<Multihash>>,
 }
 
@@ -37,7 +37,7 @@ impl BufferedRootBlocks {
         Self { names, held: Vec::new() }
     }
 
-    /// Keeps the block of a root, and gives any other block back.
+    /// Buffers `block` if it is one of the roots, and returns it to the caller otherwise.
     pub(crate) fn hold(&mut self, block: Block) -> Option<Block> {
         if !self.names.contains(block.multihash()) {
             return Some(block);
@@ -49,9 +49,9 @@ impl BufferedRootBlocks {
         None
     }
 
-    /// Puts the blocks one after the other, each after the other roots that its DAG contains.
+    /// Stores the buffered roots one at a time, each after any other roots that its DAG contains.
     ///
-    /// A file may have its blocks in any order, so the stored DAGs tell which root is below which.
+    /// A CAR file may list its blocks in any order, so the stored DAGs are read to find out which roots contain which.
     pub(crate) async fn put<A: BlockAccess + ?Sized>(
         mut self,
         access: &A,
@@ -71,8 +71,8 @@ impl BufferedRootBlocks {
         Ok(written)
     }
 
-    /// Takes a root without a held root below. Roots with unknown DAGs follow, from the end of the file to its
-    /// beginning.
+    /// Removes and returns a root whose DAG contains no other buffered root. Roots whose DAGs couldn't be read come
+    /// after those, in reverse file order.
     fn take_innermost(&mut self) -> Option<BufferedRootBlock> {
         let is_held = |name: &Multihash| self.held.iter().any(|held| held.block.multihash() == name);
         let is_ready = |held: &BufferedRootBlock| held.lacks.as_ref().is_some_and(|lacks| !lacks.iter().any(is_held));
@@ -84,7 +84,7 @@ impl BufferedRootBlocks {
     }
 }
 
-/// The absent blocks below the block of a root; `None` if the DAG is unreadable or too large for the search.
+/// Returns the blocks of a root's DAG that aren't stored; `None` if the DAG is unreadable or too large to search.
 async fn absent_below<A: BlockAccess + ?Sized>(
     access: &A,
     block: &Block,

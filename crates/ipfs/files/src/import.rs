@@ -1,4 +1,4 @@
-//! Puts the blocks of a CAR file.
+//! Imports the blocks of a CAR file into a block store.
 
 use std::io;
 use std::pin::pin;
@@ -17,9 +17,10 @@ use crate::writing::{BlockSink, WriteProgress, Written, write};
 /// The result of an import.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ImportSummary {
-    /// The roots named by the file. [`missing`](crate::missing()) tells whether the DAGs are complete.
+    /// The roots listed in the file's header. Use [`missing`](crate::missing()) to check whether their DAGs are
+    /// complete.
     pub roots: Vec<Cid>,
-    /// The blocks.
+    /// Counts of the imported blocks and their bytes.
     pub written: Written,
 }
 
@@ -37,7 +38,7 @@ pub enum ImportError {
     /// A block's bytes don't match its CID.
     #[error(transparent)]
     Verify(#[from] VerifySectionError),
-    /// The blocks can't be put.
+    /// The blocks can't be stored.
     #[error(transparent)]
     Access(#[from] BlockAccessError),
 }
@@ -48,9 +49,9 @@ pub enum ImportError {
 /// before then adds none of these roots. Of several roots, the inner ones are put first: their DAGs are read back to
 /// find the order.
 ///
-/// An interrupted import is repeated from the start. The store can then confirm present blocks by multihash, without
-/// receiving the bytes: `blockraft-client` switches to asking a cluster that way as soon as most blocks of a put were
-/// present.
+/// To resume an interrupted import, repeat it from the start. The store can then confirm existing blocks by multihash,
+/// without receiving their bytes: `blockraft-client` starts sending multihashes first once most blocks of a put turn
+/// out to be present.
 ///
 /// # Errors
 ///
@@ -127,7 +128,8 @@ async fn read(
             break Err(error.into());
         }
     };
-    // These blocks precede any error in `ended`, and so do their own errors.
+    // Store the blocks still being hashed before returning any error in `ended`: they come earlier in the file, so
+    // their errors take precedence.
     while let Some((verified, _reservation)) = hashing.next().await {
         put(sink, verified, &mut held).await?;
     }
@@ -135,8 +137,8 @@ async fn read(
     Ok((roots, held))
 }
 
-/// The maximum number of bytes that are charged for an incomplete section. The decoder skips padding and indexes of any
-/// length.
+/// The maximum number of bytes charged to the memory budget for an incomplete section. The cap is needed because
+/// padding and indexes can have any length, but the decoder discards them.
 const PARTIAL_BYTES_MAX: u64 = 4 << 20;
 
 /// The blocks before the first corrupt section, and the error of that section.

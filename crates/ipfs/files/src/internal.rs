@@ -1,4 +1,4 @@
-//! For blockraft's node and its front ends. Any release may change these items.
+//! Internal items for blockraft's node and its front ends. Any release may change them.
 
 pub use crate::cid_map::CidMap;
 pub use crate::dag::directory::index::{DirectoryIndex, DirectoryNode, LinkTarget};

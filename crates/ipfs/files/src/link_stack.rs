@@ -7,12 +7,13 @@ use bytes::Bytes;
 
 use crate::spill_file::SpillFile;
 
-/// A stack of any height, with two chunks of it in memory.
+/// An unbounded stack of links. At most two chunks of it are in memory, and the rest is in a temporary file.
 #[derive(Debug, Default)]
 pub struct LinkStack {
-    /// The top chunk. Each link is encoded as its CID and name, followed by their lengths and the number.
+    /// The top chunk of the stack. Each link is encoded as its CID and name, followed by their lengths and the caller's
+    /// number.
     top: Vec<u8>,
-    /// The chunk below. With it, alternating pushes and pops don't reach the file each time.
+    /// The chunk below `top`, kept in memory so that alternating pushes and pops don't access the file each time.
     below: Vec<u8>,
     file: Option<SpillFile>,
     /// The offset and the length of each chunk in the file.
@@ -20,11 +21,11 @@ pub struct LinkStack {
 }
 
 impl LinkStack {
-    /// Adds a link with a name and a number of the caller's choice.
+    /// Pushes a link, with a name and an arbitrary number that `pop` returns with it.
     ///
     /// # Errors
     ///
-    /// The temporary file failed.
+    /// Creating or writing the temporary file failed.
     pub fn push(&mut self, cid: &Cid, name: &[u8], number: u64) -> io::Result<()> {
         if self.top.len() >= CHUNK_BYTES {
             let chunk = mem::replace(&mut self.below, mem::take(&mut self.top));
@@ -43,7 +44,7 @@ impl LinkStack {
     ///
     /// # Errors
     ///
-    /// The temporary file failed.
+    /// The temporary file can't be read, or is corrupt.
     pub fn pop(&mut self) -> io::Result<Option<(Cid, Bytes, u64)>> {
         if self.top.is_empty() {
             self.top = if self.below.is_empty() { self.read()? } else { mem::take(&mut self.below) };
@@ -91,5 +92,6 @@ impl LinkStack {
     }
 }
 
-/// A chunk ends with the first link beyond this length. A growing vector doubles, so it is just below a power of two.
+/// The size in bytes at which a chunk is full; its last link may exceed it. Just below a power of two, so that the last
+/// link doesn't make the `Vec` double.
 const CHUNK_BYTES: usize = 120 << 10;

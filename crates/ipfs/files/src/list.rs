@@ -44,7 +44,8 @@ pub fn list<'a, A: BlockAccess + 'a>(
     )
 }
 
-/// `memory` grows to cover the largest request so far, with its decoded entries.
+/// Returns the listing's next entry, fetching blocks as needed. Grows the reservation `memory` to cover the largest
+/// batch of blocks so far, with its decoded entries.
 async fn next_entry<A: BlockAccess>(
     access: &A,
     mut listing: Listing,
@@ -64,8 +65,8 @@ async fn next_entry<A: BlockAccess>(
     }
 }
 
-/// A block and its entries take about this many times the length of the block.
+/// The estimated memory of a directory block and its decoded entries, as a multiple of the block's length.
 const MEMORY_PER_BYTE: usize = 5;
 
-/// The maximum number of blocks of a request.
+/// The maximum number of blocks fetched in one request.
 const BLOCKS_AHEAD: usize = 16;

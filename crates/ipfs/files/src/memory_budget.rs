@@ -13,21 +13,21 @@ use tokio::time::{Instant, timeout};
 
 /// A limit for the bytes that transfers hold in memory together. Clones share it. The default has no limit.
 ///
-/// A transfer [waits](Self::reserve) for the one block that it needs to continue. It only [tries](Self::try_reserve) to
-/// reserve anything else. While it waits for its client, it [parks](Self::park) the data that it holds, and the budget
-/// reclaims that memory if memory is short.
+/// A transfer [waits](Self::reserve) for the one block that it needs to continue. For anything else, it only
+/// [tries](Self::try_reserve) to reserve memory, without waiting. While it waits for its client, it [parks](Self::park)
+/// the data that it holds, and the budget reclaims that memory if memory is short.
 ///
 /// | Part | Limit |
 /// |---|---|
-/// | [Buffers](Self::charge_buffer) of connections | Admission limits them. Blocks keep at least a quarter of the budget |
-/// | Blocks | What the buffers leave |
+/// | [Buffers](Self::charge_buffer) of connections | Limited by request admission. At least a quarter of the budget remains for blocks |
+/// | Blocks | The budget minus the buffers |
 /// | of which read-ahead | Half of that, and at most a third of the budget |
 /// | of which blocks that sockets hold | A sixteenth of the budget |
 /// | of which blocks that are read again | One per 8 MiB of the budget |
 #[derive(Clone, Debug, Default)]
 pub struct MemoryBudget(Option<Arc<Mutex<BudgetState>>>);
 
-/// Bytes of a [`MemoryBudget`], which are released on drop.
+/// A number of bytes reserved from a [`MemoryBudget`], and released on drop.
 #[derive(Debug, Default)]
 #[must_use]
 pub struct MemoryReservation {
@@ -44,7 +44,7 @@ pub struct ReclaimableValue<T> {
     ticket: Option<ReclaimKey>,
 }
 
-/// The time at which a value began to wait, and a unique number.
+/// Orders parked values: the time at which a value began to wait for its client, and a unique number that breaks ties.
 type ReclaimKey = (Instant, u64);
 
 struct ReleaseCallback(Box<dyn FnOnce() + Send>);
@@ -54,22 +54,22 @@ enum MemoryCategory {
     #[default]
     Blocks,
     Buffers,
-    /// Bytes of `Blocks` that a socket holds, so that they can't be taken back.
+    /// The part of the `Blocks` memory that has been handed to a socket, and so can't be reclaimed.
     Lent,
 }
 
 #[derive(Debug, Default)]
 struct BudgetState {
     total: usize,
-    /// The bytes of blocks.
+    /// The bytes currently reserved for blocks.
     used: usize,
     buffers: usize,
     lent: usize,
     parked: BTreeMap<ReclaimKey, ReleaseCallback>,
     tickets: u64,
-    /// Made on first use, from `total`.
+    /// Limits how many slow transfers read their blocks again at once. Created on first use, and sized from `total`.
     rereads: Option<Arc<Semaphore>>,
-    /// Bytes allowed beyond `total` since a stall.
+    /// Extra bytes allowed beyond the limit to unblock a stalled queue of waiters. Reset once usage has dropped.
     overdraft: usize,
     waiters: VecDeque<(usize, oneshot::Sender<MemoryReservation>)>,
     /// When the queue of waiters last became non-empty or advanced.
@@ -113,9 +113,9 @@ impl MemoryBudget {
 
     /// Reserves bytes that a transfer can't continue without, and waits for them in arrival order. Cancel safe.
     ///
-    /// Small amounts never wait: the number of requests limits them. If the queue doesn't move for a second, the
-    /// holders are stalled with bytes that can't be read again, such as parts of uploads. The limit then rises just
-    /// enough for the first waiter until they release their bytes, so every wait ends.
+    /// Small reservations never wait, because the request limit already caps their total. If the queue doesn't advance
+    /// for a second, stalled transfers are holding memory that can't be reclaimed, such as parts of uploads. The limit
+    /// is then raised just enough for the first waiter, until that memory is released, so no wait lasts forever.
     pub async fn reserve(&self, bytes: usize) -> MemoryReservation {
         if let Some(reservation) = self.reserve_now(bytes) {
             return reservation;
@@ -136,13 +136,14 @@ impl MemoryBudget {
         }
     }
 
-    /// As [`reserve`](Self::reserve), but `None` instead of a wait.
+    /// As [`reserve`](Self::reserve), but returns `None` instead of waiting.
     #[must_use]
     pub fn reserve_now(&self, bytes: usize) -> Option<MemoryReservation> {
         self.reserve_if(bytes, |state| bytes <= SMALL_BYTES_MAX || (state.waiters.is_empty() && state.fits(bytes)))
     }
 
-    /// Reserves bytes that only make a transfer faster, within the limit for read-ahead.
+    /// Reserves optional memory that only speeds a transfer up. Returns `None` if that would exceed the read-ahead
+    /// limit.
     #[must_use]
     pub fn try_reserve(&self, bytes: usize) -> Option<MemoryReservation> {
         self.reserve_if(bytes, |state| bytes <= state.spare())
@@ -155,18 +156,20 @@ impl MemoryBudget {
         self.0.as_ref().map_or(usize::MAX, |state| state.lock().spare())
     }
 
-    /// Counts bytes that are already in memory, even beyond the limit.
+    /// Charges bytes that are already in memory to the budget, even if that exceeds the limit.
     pub fn charge(&self, bytes: usize) -> MemoryReservation {
         self.charge_to(MemoryCategory::Blocks, bytes)
     }
 
-    /// Counts bytes that stay in memory for a time that the client controls. The caller limits their total.
+    /// Charges buffer memory to the budget, for bytes whose lifetime depends on the client. Never waits, so the caller
+    /// must limit the total.
     pub fn charge_buffer(&self, bytes: usize) -> MemoryReservation {
         self.charge_to(MemoryCategory::Buffers, bytes)
     }
 
-    /// Parks `value`, which has been waiting for a client from the time `since`. If the wait is long while memory is
-    /// short, another task calls `release`, which must neither block nor reserve memory.
+    /// Registers `value` as reclaimable while it waits for a client, which it has done from the time `since`. If the
+    /// wait is long and memory is short, another task calls `release` to free its memory. `release` must neither block
+    /// nor reserve memory.
     pub fn park<T: Send + 'static>(&self, value: T, since: Instant, release: fn(&mut T)) -> ReclaimableValue<T> {
         let value = Arc::new(Mutex::new(Some(value)));
         let ticket = self.0.as_ref().map(|state| {
@@ -185,7 +188,8 @@ impl MemoryBudget {
         ReclaimableValue { value, budget: self.clone(), ticket }
     }
 
-    /// Permits a socket to hold `bytes` of a block instead of a copy.
+    /// Reserves `bytes` for handing a block to a socket without copying it. Returns `None` if sockets would then hold
+    /// more than a sixteenth of the budget.
     pub(crate) fn lend(&self, bytes: usize) -> Option<MemoryReservation> {
         let is_allowed = self.0.as_ref().is_none_or(|state| {
             let state = state.lock();
@@ -194,8 +198,8 @@ impl MemoryBudget {
         is_allowed.then(|| self.charge_to(MemoryCategory::Lent, bytes))
     }
 
-    /// While memory is short, slow transfers need a permit to read their blocks again. That limits their memory and
-    /// their CPU time.
+    /// Waits for the permit that a slow transfer needs to read its blocks again while memory is short; returns `None`
+    /// if memory isn't short. The permits limit the memory and CPU time of slow transfers.
     pub(crate) async fn reread_permit(&self) -> Option<OwnedSemaphorePermit> {
         let state = self.0.as_ref()?;
         let rereads = {
@@ -230,8 +234,8 @@ impl MemoryBudget {
         reservation
     }
 
-    /// Loads a value whose size only `read` can tell. If the value is larger than `expected` and doesn't fit, it is
-    /// dropped, and read again after the wait.
+    /// Calls `read` and reserves memory for its result, whose size is known only afterwards. If the value is larger
+    /// than `expected` and doesn't fit in the budget, drops it, waits for enough memory, and reads it again.
     ///
     /// # Errors
     ///
@@ -263,7 +267,8 @@ impl MemoryBudget {
         Some(MemoryReservation { budget: self.clone(), bytes, account: MemoryCategory::Blocks })
     }
 
-    /// Changes the state, and hands memory to waiters. A waiter that nobody polls thus delays no other.
+    /// Applies `change` to the state, and then grants reservations to the waiters that now fit. Granting them here
+    /// means that a waiter whose future isn't polled doesn't block the others.
     fn update(&self, change: impl FnOnce(&mut BudgetState)) {
         let Some(state) = &self.0 else { return };
         let granted: Vec<_> = {
@@ -310,7 +315,8 @@ impl BudgetState {
         Some(oldest.remove())
     }
 
-    /// A huge amount needs only half of the limit to be free: caches always hold some of it.
+    /// Whether `bytes` more fit within the limit for blocks. A larger request needs only half of the limit to be free,
+    /// because caches always use some of it.
     fn fits(&self, bytes: usize) -> bool {
         let limit = self.blocks_max();
         self.used.saturating_add(bytes.min(limit / 2)) <= limit.saturating_add(self.overdraft)
@@ -358,7 +364,8 @@ impl MemoryReservation {
         self.bytes
     }
 
-    /// Replaces an estimate with the real size. Never waits, even beyond the limit.
+    /// Changes the reservation to `bytes`, for example to replace an estimate with the real size. Never waits, even if
+    /// this exceeds the limit.
     pub fn resize(&mut self, bytes: usize) {
         let before = std::mem::replace(&mut self.bytes, bytes);
         if before != bytes {
@@ -366,8 +373,8 @@ impl MemoryReservation {
         }
     }
 
-    /// Parks bytes that can't be read again. If the client is slow, they count as buffers, up to the limit for buffers,
-    /// and so leave read-ahead to other transfers.
+    /// Parks the reservation for data that can't be read again, and so can't be freed. If the client is slow, the bytes
+    /// are reclassified as buffers (up to the buffer limit), which frees read-ahead capacity for other transfers.
     pub fn park(self) -> ReclaimableValue<Self> {
         let budget = self.budget.clone();
         budget.park(self, Instant::now(), |reservation| {
@@ -381,7 +388,7 @@ impl MemoryReservation {
         })
     }
 
-    /// Adds the bytes of another reservation for blocks from the same budget.
+    /// Absorbs `other`, which must be a reservation for blocks from the same budget.
     pub fn merge(&mut self, mut other: Self) {
         self.bytes += std::mem::take(&mut other.bytes);
     }
@@ -395,7 +402,8 @@ impl MemoryReservation {
         part
     }
 
-    /// Keeps the reservation until the last clone or slice of the result is dropped. Nothing is copied.
+    /// Ties this reservation to `bytes`, without copying them: it is released when the last clone or slice of the
+    /// result is dropped.
     #[must_use]
     pub fn attach(self, bytes: Bytes) -> Bytes {
         if self.budget.0.is_none() { bytes } else { Bytes::from_owner(BudgetedBytes { bytes, _reservation: self }) }
@@ -415,7 +423,7 @@ impl Drop for MemoryReservation {
 }
 
 impl<T> ReclaimableValue<T> {
-    /// The value, released or not.
+    /// Unparks and returns the value, whose memory may have been released in the meantime.
     ///
     /// # Panics
     ///
@@ -430,7 +438,8 @@ impl<T> ReclaimableValue<T> {
 impl<T> Drop for ReclaimableValue<T> {
     fn drop(&mut self) {
         if let (Some(state), Some(ticket)) = (&self.budget.0, self.ticket) {
-            // `self` still shares the value, so nothing is released under the lock.
+            // Dropping the callback under the lock is safe: `self` still has an `Arc` to the value, so no reservation
+            // is released here.
             state.lock().parked.remove(&ticket);
         }
     }
@@ -460,10 +469,10 @@ impl<R> AsRef<[u8]> for BudgetedBytes<R> {
 
 const SMALL_BYTES_MAX: usize = 64 << 10;
 
-/// A client is slow if it takes longer for one block.
+/// A client that takes longer than this to consume one block is treated as slow.
 pub(crate) const SLOW_AFTER: Duration = Duration::from_millis(250);
 
-/// How often a waiting transfer looks for parked memory.
+/// How often a transfer that is waiting for memory tries to reclaim it from parked values.
 const RECLAIM_INTERVAL: Duration = Duration::from_millis(50);
 
 const STALL_TIMEOUT: Duration = Duration::from_secs(1);

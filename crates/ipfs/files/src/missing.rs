@@ -9,10 +9,11 @@ use thiserror::Error;
 use crate::access::{BlockAccess, BlockAccessError};
 use crate::dag::links::{LinksLimits, ReadLinksError, links};
 
-/// The blocks of a DAG, present and missing.
+/// The result of a search for a DAG's missing blocks.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BlockAvailability {
-    /// Blocks that are present. In a large DAG, a leaf with several links to it may count several times.
+    /// The number of blocks that are present. In a large DAG, a leaf with several links to it may be counted several
+    /// times.
     pub present: u64,
     /// Linked blocks that are absent, up to [`missing_max`](MissingBlockSearchLimits::missing_max). If there are none, the DAG is
     /// complete.
@@ -22,10 +23,10 @@ pub struct BlockAvailability {
 /// Budgets of a search for missing blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MissingBlockSearchLimits {
-    /// The maximum number of blocks to read. The search remembers each: about 100 bytes. Leaves (raw, cbor, json) don't
-    /// count.
+    /// The maximum number of blocks to read. The search uses about 100 bytes of memory for each. Leaves (raw, cbor,
+    /// json) don't count.
     pub blocks_max: usize,
-    /// The search ends with this many missing blocks.
+    /// The search stops once it has found this many missing blocks.
     pub missing_max: usize,
     /// Limits on the links of each block.
     pub links: LinksLimits,
@@ -35,7 +36,7 @@ pub struct MissingBlockSearchLimits {
 #[derive(Clone, Debug, Error)]
 #[non_exhaustive]
 pub enum MissingBlockSearchError {
-    /// The blocks can't be looked for.
+    /// The store can't be queried for blocks.
     #[error(transparent)]
     Access(#[from] BlockAccessError),
     /// A block without readable links.
@@ -54,7 +55,7 @@ pub enum MissingBlockSearchError {
     },
 }
 
-/// Looks for all blocks that `roots` lead to.
+/// Checks which of the blocks reachable from `roots` are missing from the store.
 ///
 /// Only blocks with links are read. Raw blocks, which hold nearly all file bytes, are only checked for presence.
 ///
@@ -81,7 +82,8 @@ pub async fn missing<A: BlockAccess + ?Sized>(
         // Inner nodes yield leaves faster than leaves can be checked, so no nodes are read while leaves pile up.
         let are_piled_up = search.leaves.len() >= 2 * LEAVES_AT_ONCE;
         let nodes = if are_piled_up { Vec::new() } else { last(&mut search.nodes, NODES_AT_ONCE) };
-        // While inner nodes may yield more leaves, wait for a full batch of them.
+        // While unread inner nodes may still yield more leaves, postpone the presence check until a full batch of
+        // leaves is queued.
         let are_due = nodes.is_empty() || search.leaves.len() >= LEAVES_AT_ONCE;
         let leaves = if are_due { last(&mut search.leaves, LEAVES_AT_ONCE) } else { Vec::new() };
         if nodes.is_empty() && leaves.is_empty() {
@@ -117,19 +119,21 @@ pub async fn missing<A: BlockAccess + ?Sized>(
 
 struct MissingBlockSearch {
     limits: MissingBlockSearchLimits,
-    /// All nodes so far.
+    /// Every non-leaf block found so far, so that each is read only once.
     seen: BTreeSet<(Multihash, Codec)>,
-    /// A forgotten leaf costs one more presence check, whereas a forgotten node would cost its whole DAG.
+    /// Recently found leaves. Unlike `seen`, this set is cleared when full: forgetting a leaf costs only a repeated
+    /// presence check, but forgetting a node would repeat its whole DAG.
     recent_leaves: BTreeSet<(Multihash, Codec)>,
-    /// Blocks with links.
+    /// Blocks that may have links, and have yet to be read.
     nodes: Vec<Cid>,
-    /// Blocks without links.
+    /// Blocks whose codec has no links, and whose presence has yet to be checked.
     leaves: Vec<Cid>,
 }
 
 impl MissingBlockSearch {
     fn add(&mut self, cid: Cid) -> Result<(), MissingBlockSearchError> {
-        // Identity CIDs may hold links to further identity CIDs, each shorter than the last.
+        // An identity CID may link to further identity CIDs, so use a work list. Each is shorter than its parent, so
+        // the loop ends.
         let mut pending = vec![cid];
         while let Some(cid) = pending.pop() {
             let multihash = match cid.target() {
@@ -179,7 +183,7 @@ fn names(cids: &[Cid]) -> Vec<Multihash> {
 }
 
 impl Default for MissingBlockSearchLimits {
-    /// 4 million blocks, 1,000 missing ones.
+    /// Reads up to 4 million blocks, and stops after finding 1,000 missing ones.
     fn default() -> Self {
         Self { blocks_max: 4 << 20, missing_max: 1_000, links: LinksLimits::WIDE }
     }
@@ -191,5 +195,5 @@ const NODES_AT_ONCE: usize = 32;
 /// The maximum number of blocks whose presence is checked at a time.
 const LEAVES_AT_ONCE: usize = 1_024;
 
-/// The maximum number of leaves that are remembered.
+/// The maximum number of recent leaves that the search remembers, to avoid checking them twice.
 const RECENT_LEAVES_MAX: usize = 16_384;

@@ -1,4 +1,4 @@
-//! Moves long work off the threads of the runtime, whose other tasks may have to send heartbeats.
+//! Moves slow work to blocking threads, so that it doesn't delay the runtime's other tasks, such as sending heartbeats.
 
 use std::cell::Cell;
 use std::future::pending;
@@ -11,12 +11,12 @@ thread_local! {
     static WORKS_IN_PLACE: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Makes the calling thread do all long work itself, as a deterministic simulation needs.
+/// Sets whether this thread runs slow work itself instead of offloading it, as a deterministic simulation requires.
 pub fn set_works_in_place(in_place: bool) {
     WORKS_IN_PLACE.set(in_place);
 }
 
-/// The runtime for long work; `None` if the work runs on the calling thread.
+/// The Tokio runtime to offload slow work to; `None` if the work must run on the calling thread.
 pub(crate) fn runtime() -> Option<Handle> {
     Handle::try_current().ok().filter(|_| !WORKS_IN_PLACE.get())
 }
@@ -28,7 +28,7 @@ pub(crate) async fn offload<T: Send + 'static>(work: impl FnOnce() -> T + Send +
     match runtime.spawn_blocking(work).await.map_err(JoinError::try_into_panic) {
         Ok(done) => done,
         Err(Ok(panic)) => resume_unwind(panic),
-        // The runtime is shutting down, and drops this task too.
+        // The blocking task was cancelled, so the runtime is shutting down. Wait until it drops this task too.
         Err(Err(_cancelled)) => pending().await,
     }
 }
@@ -38,8 +38,8 @@ pub(crate) async fn offload_if<T: Send + 'static>(is_long: bool, work: impl FnOn
     if is_long { offload(work).await } else { work() }
 }
 
-/// Work on at most this many bytes counts as short.
+/// The maximum number of bytes for which work runs on the calling thread instead of being offloaded.
 pub(crate) const SHORT_BYTES_MAX: usize = 32 << 10;
 
-/// Work on at most this many blocks counts as short.
+/// The maximum number of blocks for which work runs on the calling thread instead of being offloaded.
 pub(crate) const SHORT_BLOCKS_MAX: usize = 16;

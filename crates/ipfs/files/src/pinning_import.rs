@@ -5,17 +5,19 @@ use async_trait::async_trait;
 use blockraft_blocks::Cid;
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 
-/// The imports and pins of a cluster. The pin sets of a node and of a client implement the trait.
+/// The cluster operations needed to write and pin content: opening and ending imports, and pinning roots. Implemented
+/// by the pin sets of a node and of a client.
 #[async_trait]
 pub trait PinningBackend: Send + Sync {
     /// An open import. Dropping the value ends the import in the background.
     type Import: Send + Sync;
-    /// How to pin.
+    /// The options for creating a pin.
     type Options: Send + Sync;
     /// Why an import wasn't opened, or a root wasn't pinned.
     type Error: Send;
 
-    /// Opens an import. Blocks that are put or found from now on stay until the import ends.
+    /// Opens an import. Blocks that are stored or found to be present from now on are protected from garbage collection
+    /// until the import ends.
     ///
     /// # Errors
     ///
@@ -29,17 +31,17 @@ pub trait PinningBackend: Send + Sync {
     /// The cluster can't be reached, or lacks blocks.
     async fn pin_root(&self, root: &Cid, options: &Self::Options) -> Result<(), Self::Error>;
 
-    /// Ends an import, within a few seconds. An import that can't be ended expires.
+    /// Ends an import, waiting a few seconds at most. If that fails, the import expires on its own.
     async fn end_import(&self, import: Self::Import);
 }
 
 /// Runs `write` inside an import, and pins the roots that `write` returns.
 ///
-/// The import ends in any case, also if the future is dropped.
+/// The import is always ended, even if the future is dropped.
 ///
 /// # Errors
 ///
-/// The error of `write`, or the first error of the `PinningBackend`. Pins that were set until then stay.
+/// The error of `write`, or the first error of the `PinningBackend`. Pins created before the error remain.
 pub async fn keep<K, T, E>(
     pin_target: K,
     options: &K::Options,

@@ -1,4 +1,4 @@
-//! Follows a path to a root, and tells what the root is.
+//! Resolves a path to a CID, and determines whether a CID is a file, a directory or a symlink.
 
 use blockraft_blocks::{Cid, CidTarget, Codec};
 use bytes::Bytes;
@@ -24,12 +24,12 @@ pub enum ResolvePathError {
     Path(#[from] ResolveError),
 }
 
-/// The content of a root.
+/// What a UnixFS root block represents: a file, a directory or a symlink.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Content {
     /// A file; [`cat`](crate::cat()) reads the bytes.
     File {
-        /// Bytes of the file, as announced by the root.
+        /// The file's length in bytes, as its root block declares it.
         bytes: u64,
     },
     /// A directory; [`list`](crate::list()) reads the entries.
@@ -51,12 +51,12 @@ pub enum OpenRootError {
     /// Neither a raw block nor a UnixFS node.
     #[error(transparent)]
     Node(#[from] ReadNodeError),
-    /// An old kind of UnixFS, without use today.
+    /// The root is a legacy UnixFS `Metadata` node, which is no longer used.
     #[error("{cid} is neither a file nor a directory: {kind:?}")]
     Kind {
         /// The root.
         cid: Cid,
-        /// The kind.
+        /// The node's UnixFS kind.
         kind: UnixFsKind,
     },
 }

@@ -3,12 +3,12 @@
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom, Write};
 
-/// A file without a name. It is never synced, so calls normally reach only the page cache.
+/// An anonymous temporary file. It is never synced, so reads and writes normally only touch the page cache.
 #[derive(Debug)]
 pub(crate) struct SpillFile(File);
 
 impl SpillFile {
-    /// A sparse file of zeros.
+    /// Creates a sparse, zero-filled temporary file that is `bytes` long.
     pub(crate) fn new(bytes: u64) -> io::Result<Self> {
         tempfile::tempfile().and_then(|file| file.set_len(bytes).map(|()| Self(file))).map_err(with_advice)
     }

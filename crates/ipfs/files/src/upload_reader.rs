@@ -10,8 +10,9 @@ use crate::writing::BlockSink;
 
 /// The input of an upload, with the reservation for the bytes that aren't part of a complete block yet.
 ///
-/// While the budget has spare memory, pieces are long. Otherwise the upload waits once per block, holding at most two
-/// short pieces, and then reads the rest of the block without waiting. So partial blocks can't deadlock.
+/// While the memory budget has spare capacity, input is read in large pieces. Otherwise the upload waits for memory
+/// once per block, while holding at most two small pieces, and then reads the rest of the block without waiting. This
+/// keeps uploads with partial blocks from deadlocking.
 pub(crate) struct UploadReader<R> {
     input: R,
     sink: BlockSink,
@@ -40,11 +41,12 @@ impl<R: AsyncRead + Unpin> UploadReader<R> {
         }
     }
 
-    /// The next piece; no bytes mean the end.
+    /// Reads the next piece of input. An empty piece means that the input has ended.
     pub(crate) async fn next_piece(&mut self) -> io::Result<Bytes> {
         let length = self.reserve_piece().await;
         if self.has_ended {
-            // Otherwise each file would cost a second buffer and a further read.
+            // The previous call already reached the end of the input. Return early, to save each file a second buffer
+            // and another read.
             return Ok(Bytes::new());
         }
         let mut piece = BytesMut::with_capacity(length);
@@ -53,7 +55,7 @@ impl<R: AsyncRead + Unpin> UploadReader<R> {
             let mut rest = (&mut self.input).take((length - piece.len()) as u64);
             self.has_ended = rest.read_buf(&mut piece).await? == 0;
         }
-        // The bytes count as blocks again.
+        // While parked, the reservation may have been reclassified as buffer memory. Charge it as block memory again.
         let reservation = parked.resume();
         self.reservation.resize(reservation.bytes());
         drop(reservation);
@@ -82,7 +84,7 @@ impl<R: AsyncRead + Unpin> UploadReader<R> {
         taken
     }
 
-    /// Returns the length of the piece.
+    /// Reserves memory for the next piece of input, and returns how many bytes to read.
     async fn reserve_piece(&mut self) -> usize {
         let budget = self.sink.memory_budget();
         let mut granted = budget.try_reserve(PIECE_BYTES);
@@ -105,7 +107,8 @@ impl<R: AsyncRead + Unpin> UploadReader<R> {
     }
 }
 
-/// A piece has whole chunks of the usual lengths, so no chunk is copied.
+/// The size of a read in bytes when memory is available. It is a multiple of the usual chunk sizes, so no chunk has to
+/// be copied.
 pub(crate) const PIECE_BYTES: usize = 1 << 20;
 
 const SHORT_PIECE_BYTES: usize = 32 << 10;

@@ -25,7 +25,7 @@ pub enum DagVisitError {
     /// Blocks can't be read.
     #[error(transparent)]
     Access(#[from] BlockAccessError),
-    /// A block without readable links, or a spent budget.
+    /// A block's links can't be read, or the walk exceeded one of its limits.
     #[error(transparent)]
     Walk(#[from] WalkError),
     /// The visited blocks or the pending links of a large DAG can't be recorded.
@@ -54,8 +54,8 @@ pub fn visits<'a, A: BlockAccess + Clone + 'a>(
     Box::pin(stream::unfold(Some(WalkDriver::new(access, DagWalk::new(roots, options))), next).fuse())
 }
 
-/// As [`visits`], with temporary files instead of memory. Visits come without their links, and the caller charges their
-/// blocks. Between two visits, the budget can take back the blocks that were read ahead.
+/// As [`visits`], but spills the traversal state to temporary files. Visits don't include their links, and the caller
+/// must charge their blocks to the memory budget. Between two visits, the budget may reclaim prefetched blocks.
 #[doc(hidden)]
 pub fn visits_large<A: BlockAccess + Clone + 'static>(
     access: A,
@@ -94,9 +94,9 @@ pub(crate) fn parking<A: BlockAccess + Clone + 'static>(
 
 /// The CIDs that [`export_large`](crate::export_large) has written, for example in a temporary file.
 ///
-/// The task of the export calls it for every block, so a call must be short.
+/// It is called from the export's async task for every block, so calls must return quickly.
 pub trait ExportedCidSet: Send {
-    /// Adds a CID, and tells whether it is new. A new CID must never be taken for a known one.
+    /// Adds a CID, and returns whether it is new. It must never report a new CID as already present.
     ///
     /// # Errors
     ///
@@ -110,20 +110,20 @@ impl ExportedCidSet for CidMap {
     }
 }
 
-/// A walk and its requests.
+/// Drives a `DagWalk` by fetching the blocks that it requests.
 pub(crate) struct WalkDriver<'a, A> {
     access: A,
     walk: DagWalk,
     fetching: FuturesUnordered<BoxFuture<'a, FetchResult>>,
-    /// The pending links after those of `walk`; `None` if all stay in memory.
+    /// Pending links that were spilled out of `walk`, to be visited after its own; `None` if spilling is disabled.
     spilled: Option<LinkStack>,
-    /// The visits since `walk` last forgot them.
+    /// The number of visits since the walk's in-memory set of visited CIDs was last cleared.
     remembered: usize,
-    /// The expected length of a block.
+    /// The estimated block size in bytes, used to reserve memory for requests.
     block_bytes: usize,
-    /// How many more visits come without read-ahead, because the caller was slow.
+    /// The number of upcoming visits that get no read-ahead, because the caller was slow.
     slow_visits: usize,
-    /// The memory of `walk`, and of the latest visit.
+    /// The reservation for the memory used by `walk` and by the latest visit's block.
     memory: MemoryReservation,
 }
 
@@ -152,12 +152,12 @@ impl<'a, A: BlockAccess + Clone + 'a> WalkDriver<'a, A> {
         self.slow_visits = SLOW_VISITS;
     }
 
-    /// The memory for read-ahead.
+    /// The number of bytes available for read-ahead; 0 while the caller is treated as slow.
     fn spare(&self) -> usize {
         if self.slow_visits == 0 { self.access.memory_budget().spare() } else { 0 }
     }
 
-    /// Keeps most pending links in a temporary file, and drops the links of visits.
+    /// Enables spilling: most pending links are kept in a temporary file, and visits are returned without their links.
     pub(crate) fn spilling(self) -> Self {
         Self { spilled: Some(LinkStack::default()), ..self }
     }
@@ -212,7 +212,8 @@ impl<'a, A: BlockAccess + Clone + 'a> WalkDriver<'a, A> {
                 continue;
             }
             self.memory.resize(self.walk.memory_bytes());
-            // Only the block that the walk can't continue without waits for memory.
+            // Wait for memory only if no request is in flight and the walk needs a block to continue. Prefetching never
+            // waits.
             let budget = self.access.memory_budget();
             let is_stalled = self.fetching.is_empty() && self.spare() < self.block_bytes;
             let memory = if is_stalled { budget.reserve(self.block_bytes).await } else { budget.charge(0) };
@@ -223,7 +224,8 @@ impl<'a, A: BlockAccess + Clone + 'a> WalkDriver<'a, A> {
         }
     }
 
-    /// Spills the links that `visit` has added, and charges what stays in memory until the next call.
+    /// Completes a visit: spills pending links if there are too many, and reserves the memory that stays in use until
+    /// the next call.
     async fn finish(&mut self, mut visit: Option<VisitedBlock>) -> Result<Option<VisitedBlock>, DagVisitError> {
         self.slow_visits = self.slow_visits.saturating_sub(1);
         let mut visit_bytes = 0;
@@ -271,7 +273,7 @@ impl<'a, A: BlockAccess + Clone + 'a> WalkDriver<'a, A> {
         }
         self.memory.resize(self.walk.memory_bytes());
         drop(estimate);
-        // Asking now, and not after each visit, keeps many blocks in each request.
+        // Request more blocks when a response arrives, not after each visit, so that each request contains many blocks.
         let budget = self.access.memory_budget();
         if self.block_bytes <= self.spare() {
             self.ask(budget.charge(0));
@@ -295,13 +297,13 @@ impl<'a, A: BlockAccess + Clone + 'a> WalkDriver<'a, A> {
     }
 }
 
-/// The visits without read-ahead after a release.
+/// The number of visits without read-ahead after the budget has reclaimed a walk's blocks.
 const SLOW_VISITS: usize = 32;
 
-/// The maximum number of blocks of a request.
+/// The maximum number of blocks fetched in one request.
 const REQUEST_BLOCKS_MAX: usize = 16;
 
-/// A block is expected to be as long as the longest so far, and at least as long as a default chunk.
+/// The initial estimate of a block's size: one default chunk. The estimate grows to the largest block seen.
 const BLOCK_BYTES_MIN: usize = 256 << 10;
 
 /// The maximum number of visits kept in memory when the walk also has an [`ExportedCidSet`]. A link to a forgotten block

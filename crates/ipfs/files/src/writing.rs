@@ -1,4 +1,5 @@
-//! Puts blocks while a producer makes more: small blocks share requests, and several requests are under way.
+//! Stores blocks while a producer is still creating more. Small blocks are batched, and several put requests run
+//! concurrently.
 
 use std::mem;
 use std::ops::AddAssign;
@@ -21,7 +22,7 @@ pub struct BlockSink {
     unstored: Arc<PendingBlockReservation>,
 }
 
-/// The charge for blocks, from their arrival in the sink until the store confirms them.
+/// The memory reservation for blocks that have entered the sink, but that the store hasn't confirmed yet.
 #[derive(Debug)]
 struct PendingBlockReservation {
     budget: MemoryBudget,
@@ -29,23 +30,24 @@ struct PendingBlockReservation {
     stored: Notify,
 }
 
-/// The blocks of a finished [`write()`].
+/// Counts of the blocks that a finished [`write()`] has stored.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Written {
-    /// Blocks that were absent before.
+    /// The number of blocks that weren't in the store before.
     pub created: u64,
-    /// Blocks that were present already, repeated blocks included.
+    /// The number of blocks that were already in the store, including duplicates within this write.
     pub present: u64,
-    /// Bytes of all blocks.
+    /// The total size in bytes of all blocks, new or already present.
     pub bytes: u64,
 }
 
-/// The work done so far. The total is known to the caller alone: the length of a file on disk, for example.
+/// The progress of a transfer so far. It has no total, because only the caller knows that (a file's length on disk, for
+/// example).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct WriteProgress {
-    /// Blocks.
+    /// The number of blocks written so far.
     pub blocks: u64,
-    /// Bytes of the blocks.
+    /// The total size in bytes of the blocks written so far.
     pub bytes: u64,
 }
 
@@ -60,7 +62,7 @@ struct PendingBlocks {
 /// The sink makes a fast producer wait, so memory holds at most 18 batches of 1 MiB, or of a single longer block. A
 /// batch is sent as soon as a request is free, and grows while all requests are busy.
 ///
-/// If `produce` fails, the blocks before the failure are stored all the same, and a repetition is cheap.
+/// If `produce` fails, the blocks before the failure are still stored, so a retry is cheap.
 ///
 /// # Errors
 ///
@@ -95,7 +97,7 @@ where
 }
 
 impl BlockSink {
-    /// Takes a block, and waits while too many blocks are under way.
+    /// Queues a block to be stored. Waits while too many blocks are in flight.
     pub async fn put(&self, block: Block) {
         self.unstored.add(block.bytes().len());
         let is_due = {
@@ -114,7 +116,7 @@ impl BlockSink {
         &self.unstored.budget
     }
 
-    /// Waits until almost all blocks are stored.
+    /// Sends the queued blocks, and waits until at most `DRAINED_BYTES_MAX` bytes remain unconfirmed.
     pub(crate) async fn drain(&self) {
         loop {
             let stored = self.unstored.stored.notified();
@@ -203,14 +205,15 @@ pub(crate) async fn put<A: BlockAccess + ?Sized>(access: &A, blocks: Vec<Block>)
     Ok(Written { created, present: outcomes.len() as u64 - created, bytes })
 }
 
-/// This many bytes may stay unconfirmed when memory is short, so that small files still share requests.
+/// The maximum number of unconfirmed bytes after `drain`. It isn't zero, so that small files still share requests when
+/// memory is short.
 const DRAINED_BYTES_MAX: usize = 64 << 10;
 
-/// A batch is full with this many bytes, so the last block may exceed the limit.
+/// The size in bytes at which a batch is full. Its last block may take it past this size.
 const BATCH_BYTES_MAX: usize = 1 << 20;
 
 /// A batch is full with this many blocks.
 const BATCH_BLOCKS_MAX: usize = 256;
 
-/// The most put requests under way.
+/// The maximum number of put requests in flight.
 const REQUESTS_MAX: usize = 16;

@@ -1,4 +1,5 @@
-//! Access to routes: for holders of tokens, for all clients, or for local programs until the cluster has a token.
+//! Access control for routes. A route is open to token holders or to all clients; local programs need no token until
+//! the cluster has created one.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -51,11 +52,12 @@ pub(crate) enum RouteAudience {
 #[derive(Debug)]
 enum AccessDenial {
     Refused(StatusCode, &'static str),
-    /// The member can't tell whether the cluster has tokens.
+    /// This member couldn't determine whether the cluster has ever had a token, and so whether one is required.
     Undecided(ReadError),
 }
 
-/// Refuses requests from outside the audience, and adds the [`Caller`] to the others.
+/// Adds middleware that rejects requests from clients outside `audience`, and attaches the [`Caller`] to all other
+/// requests.
 pub(crate) fn guarded(
     router: Router,
     served: &Arc<HandlerState>,
@@ -117,7 +119,8 @@ fn freshness_for(request: &Request) -> ReplicaFreshness {
     }
 }
 
-/// Withholds the response to a read without a token if the replica has learned of a token meanwhile.
+/// Replaces the response to a tokenless read with an error if the local replica learned of the cluster's first token
+/// while the request ran.
 async fn unless_token_arrived(served: &HandlerState, response: Response) -> Response {
     match served.first_token.was_created(&served.node, ReplicaFreshness::Local).await {
         Ok(false) => response,
@@ -126,7 +129,8 @@ async fn unless_token_arrived(served: &HandlerState, response: Response) -> Resp
     }
 }
 
-/// A shared cache would hand the response to clients without the token, or without the password of a proxy.
+/// Marks a response as private in `Cache-Control`. Otherwise a shared cache could serve it to clients that lack the
+/// token or the proxy's password.
 fn keep_private(headers: &mut HeaderMap) {
     let control = headers.get(header::CACHE_CONTROL).and_then(|control| control.to_str().ok()).unwrap_or("private");
     let mut control = control.replace("public", "private");
@@ -147,8 +151,8 @@ async fn caller(
 ) -> Result<Caller, AccessDenial> {
     let config = &served.config;
     let has_credentials = request.headers.contains_key(header::AUTHORIZATION);
-    // Proxies forward their own passwords, and pinning clients insist on sending some token. On routes that need no
-    // credentials, these are treated as if none were sent.
+    // Ignore credentials that aren't a blockraft token on routes that need none: proxies forward their own passwords,
+    // and pinning clients always send some token.
     let has_token = match audience {
         RouteAudience::Everybody => false,
         RouteAudience::Readers => has_credentials && may_be_ours(request),
@@ -160,7 +164,8 @@ async fn caller(
     let check_host = |hosts: AllowedHosts| {
         hosts.check(served, request).map_err(|text| AccessDenial::Refused(StatusCode::FORBIDDEN, text))
     };
-    // A public site is often behind a proxy, whose requests can look like local ones.
+    // If the gateway is partly public, don't trust loopback connections: a public site is often behind a proxy, whose
+    // requests can look local.
     let is_partly_open = audience == RouteAudience::Readers && config.public_shared;
     let is_public = audience == RouteAudience::Readers && (config.public_reads || is_partly_open);
     let is_direct = address_scope == AddressScope::Loopback
@@ -169,7 +174,8 @@ async fn caller(
         && !is_forwarded(&request.headers);
 
     if audience == RouteAudience::Everybody {
-        // Probes and the console's files hold no data. Where tokens protect the rest, they are served under any name.
+        // Health checks and the web console's static files expose no data. Once tokens protect the other routes, serve
+        // these under any host name.
         if is_direct
             && let Err(denial) = check_host(AllowedHosts::Loopback)
             && !matches!(served.first_token.was_created(&served.node, ReplicaFreshness::Local).await, Ok(true))
@@ -195,8 +201,8 @@ async fn caller(
     }
     if config.insecure {
         // The host check against DNS rebinding isn't needed with TLS, since the certificate doesn't match an attacker's
-        // name. Nor is it needed for a write without browser headers, since browsers mark every request that isn't a
-        // plain read.
+        // name. Nor is it needed for a write without browser headers, since browsers add such headers to every request
+        // that isn't a plain read.
         let has_tls = address_scope == AddressScope::Elsewhere && config.tls.is_some();
         let is_of_program = !request.method.is_safe() && !is_browser(&request.headers);
         if !(is_public || has_tls || is_of_program || request.extensions.get::<AllowedOriginMarker>().is_some()) {
@@ -236,14 +242,16 @@ async fn holder(served: &HandlerState, audience: RouteAudience, request: &Parts)
     let started = Instant::now();
     let read = served.node.reference(name.token_label(), Consistency::Linearizable).await;
     let reference = read.map_err(|_| AccessDenial::Refused(StatusCode::SERVICE_UNAVAILABLE, UNVERIFIED))?.value;
-    // Overwriting the later time of a concurrent check only shortens the lease.
+    // This may overwrite a later time from a concurrent check. That is harmless, because it only shortens the token
+    // lease.
     *served.tokens_confirmed.lock() = Some(started);
     reference.and_then(valid).map(|token| Caller::Holder(name, token)).ok_or(unknown)
 }
 
-/// Whether a token may be accepted without a quorum round. Never for writes, so a revoked token can't change anything.
+/// Whether the local replica may accept a token without a linearizable read. Never true for writes, so a revoked token
+/// can't change anything.
 fn trusts_replica(served: &HandlerState, audience: RouteAudience, request: &Parts) -> bool {
-    // Operators need these routes most when there is no quorum.
+    // Diagnostic routes always trust the local replica, because operators need them most when there is no quorum.
     let is_diagnostic =
         audience == RouteAudience::Holders && matches!(request.uri.path(), "/metrics" | "/overview" | "/page/activity");
     let has_lease = served.tokens_confirmed.lock().is_some_and(|started| started.elapsed() < TOKEN_LEASE);
@@ -266,7 +274,8 @@ impl AccessDenial {
     }
 }
 
-/// Reads the body of a refused request, so that the client gets to read the response.
+/// Reads and discards the body of a rejected request, so that the client can finish sending and receive the error
+/// response.
 async fn drain(drains: &FairRequestSlots, request: &Parts, body: Body) {
     let client = ClientShareKey::of(None, RequestSource::of(&request.extensions).address);
     if let Some(_drain) = drains.admit(&client, DRAINS_MAX) {

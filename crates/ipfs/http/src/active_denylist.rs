@@ -13,23 +13,25 @@ use crate::denylist::{DenialReason, Denylist};
 #[derive(Clone, Debug, Default)]
 pub struct ActiveDenylist(Arc<RwLock<DenylistSet>>);
 
-/// Each list is evaluated separately, so an exception in one never lifts a denial in another.
+/// The server's own denylist and the cluster's denylists. Each is evaluated separately, so an exception in one never
+/// lifts a denial in another.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct DenylistSet {
     own: Arc<Denylist>,
     of_cluster: Arc<BTreeMap<String, Arc<Denylist>>>,
 }
 
-/// Why content isn't served, and which list says so.
+/// Why content is denied, and which denylist denies it.
 #[derive(Clone, Debug)]
 pub(crate) struct DenylistMatch {
     pub(crate) reason: DenialReason,
-    /// The key of a cluster's list; `None` for the server's own.
+    /// The name of the cluster denylist that matched; `None` for the server's own list.
     pub(crate) list: Option<String>,
 }
 
 impl ActiveDenylist {
-    /// Starts with `list`. [`Server::bind_sharing`](crate::Server::bind_sharing) makes a gateway enforce the result.
+    /// Creates a shared denylist with `list` as the server's own list. Pass it to
+    /// [`Server::bind_sharing`](crate::Server::bind_sharing) to make a gateway enforce it.
     #[must_use]
     pub fn new(list: Denylist) -> Self {
         Self(Arc::new(RwLock::new(DenylistSet { own: Arc::new(list), of_cluster: Arc::default() })))
@@ -37,7 +39,7 @@ impl ActiveDenylist {
 
     /// Replaces the server's own list. The new list also applies to the remaining blocks of responses in progress.
     pub fn replace(&self, list: Denylist) {
-        // Freeing a long list takes time, so the lock is released first.
+        // Keep the old list in a variable, so that it is freed after the lock is released. Freeing a long list is slow.
         let _old = std::mem::replace(&mut self.0.write().own, Arc::new(list));
     }
 

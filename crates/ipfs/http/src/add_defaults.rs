@@ -8,7 +8,7 @@ use blockraft_files::dag::unixfs_options::{DagLayout, UnixFsOptions};
 use blockraft_input::{size, value};
 use thiserror::Error;
 
-/// The options of `add` for requests that leave them out. By default they are those of a new Kubo.
+/// The options that `add` uses when a request omits them. By default they match a fresh Kubo installation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AddDefaults {
     /// All options except the CID version and the kind of leaves, which depend on other options unless they are set.
@@ -26,7 +26,7 @@ pub struct ParseAddDefaultsError {
 }
 
 impl AddDefaults {
-    /// Reads settings such as `CidVersion=1`, and the names of Kubo's profiles. Later items win.
+    /// Reads settings such as `CidVersion=1`, and the names of Kubo's profiles. Later items override earlier ones.
     ///
     /// # Errors
     ///

@@ -19,7 +19,7 @@ pub struct ApiOrigin {
     text: String,
 }
 
-/// Text that isn't one origin. The text isn't quoted, since it may have a password.
+/// A string that isn't a single valid origin. The error doesn't quote the string, since it may contain a password.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("an origin must be SCHEME://HOST or SCHEME://HOST:PORT, without wildcard, user or path")]
 #[non_exhaustive]
@@ -53,7 +53,7 @@ impl FromStr for ApiOrigin {
     }
 }
 
-/// Marks a request to the RPC from a listed origin.
+/// Marks an RPC request that comes from one of the allowed origins.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AllowedOriginMarker;
 

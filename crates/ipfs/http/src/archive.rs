@@ -18,7 +18,7 @@ use crate::archive::open_directories::OpenDirectories;
 use crate::archive::tar_header::{RECORD_BYTES, TarHeaderBuilder, padding};
 use crate::opened_root::OpenedRoot;
 
-/// An archive that can't be written to the end.
+/// Why a tar archive can't be written completely.
 #[derive(Debug, Error)]
 pub(crate) enum ArchiveError {
     #[error(transparent)]
@@ -27,7 +27,7 @@ pub(crate) enum ArchiveError {
     List(#[from] ListError),
     #[error(transparent)]
     Cat(#[from] CatError),
-    /// The caller's check refused an entry, or a temporary file failed.
+    /// The caller's `check` rejected an entry, or I/O on a temporary file failed.
     #[error(transparent)]
     Refused(#[from] BlockAccessError),
     #[error("an entry would be extracted outside the archive's directory; download a CAR file instead")]
@@ -40,9 +40,9 @@ pub(crate) enum ArchiveError {
     ShortFile,
 }
 
-/// The bytes of an archive with `root` under `name`.
+/// Streams a tar archive of the DAG at `root`, whose top-level entry is called `name`.
 ///
-/// `check` sees each entry below the root before it is written, with the names that lead from the root to the entry.
+/// `check` is called for each entry below the root before it is written, with the entry's path segments and CID.
 pub(crate) fn archive<A, C>(
     root: OpenedRoot<A>,
     name: Bytes,
@@ -83,7 +83,7 @@ struct ArchiveWriter<A, C> {
     check: C,
     directories: OpenDirectories<A>,
     root_name: Bytes,
-    /// The names from the root to the last entry.
+    /// The path segments from the root to the current entry.
     names: Vec<Bytes>,
     file: Option<ArchiveFile>,
     /// An archive may not have both symbolic links and names with `../`. Such a name could create a directory at the
@@ -148,9 +148,10 @@ where
         head
     }
 
-    /// The path of the last entry.
+    /// Builds the archive path of the current entry.
     ///
-    /// A name may climb with `../` as far as the root. No other slash is allowed: it could lead through a symbolic link.
+    /// A name may start with `../` components, as long as it stays within the root. Any other slash is rejected,
+    /// because it could lead through a symbolic link.
     fn path(&self) -> Result<Vec<u8>, ArchiveError> {
         let mut path = self.root_name.to_vec();
         for name in &self.names {
@@ -175,5 +176,5 @@ where
     }
 }
 
-/// The longest path in an archive.
+/// The maximum length of a path in an archive, in bytes.
 const PATH_BYTES_MAX: usize = 4096;

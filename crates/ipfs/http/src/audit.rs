@@ -16,7 +16,7 @@ pub(crate) struct RequestLogRecord(pub(crate) RequestRecord);
 #[derive(Clone, Debug)]
 pub(crate) struct AuditLogRecord(pub(crate) RequestRecord);
 
-/// Notes the caller of an admitted request, and begins the audit record.
+/// Adds the caller of an admitted request to its request log record, and starts its audit record.
 ///
 /// Every method that may change something is audited, on new routes too. Anonymous clients without write permission
 /// aren't audited, so they can't fill the log.
@@ -27,7 +27,7 @@ pub(crate) fn admit(request: &mut Parts, caller: &Caller) -> RequestRecord {
     let method = &request.method;
     let path = request.uri.path();
     let is_anonymous = !matches!(caller, Caller::Holder(..)) && !caller.may(TokenScope::Write);
-    // The RPC decides per command whether to audit. Creating a pin isn't audited, since it removes nothing.
+    // Skip RPC requests, which are audited per command, and pin creation, which removes nothing.
     if method.is_safe() || is_anonymous || path.starts_with("/api/v0/") || (method == Method::POST && path == "/pins") {
         return RequestRecord::default();
     }

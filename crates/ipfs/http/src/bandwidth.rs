@@ -1,8 +1,9 @@
-//! Rates of received and sent bytes, from counters that are read on request.
+//! Computes receive and send rates from byte counters that are sampled on demand.
 
 use std::time::{Duration, Instant};
 
-/// The latest reading of two counters that began at zero.
+/// The latest sample of the received and sent byte counters, and the rates computed from it. Both counters start at
+/// zero.
 #[derive(Debug)]
 pub(crate) struct BandwidthMeter {
     time: Instant,
@@ -15,7 +16,8 @@ impl BandwidthMeter {
         Self { time, totals: [0; 2], rates: [0.0; 2] }
     }
 
-    /// The bytes per second since the previous reading. Requests in quick succession share a reading.
+    /// Samples the counters, and returns the bytes per second since the previous sample. Calls within a second of that
+    /// sample return the previous rates.
     pub(crate) fn rates(&mut self, time: Instant, totals: [u64; 2]) -> [f64; 2] {
         let passed = time.saturating_duration_since(self.time);
         if passed >= READING_PAUSE {

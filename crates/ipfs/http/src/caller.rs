@@ -19,16 +19,16 @@ pub(crate) enum Caller {
     Holder(TokenName, Token),
     /// Any client of a gateway that is open for reading, wholly or in part.
     Reader,
-    /// Any client, after the operator chose to do without tokens.
+    /// Any client, because the operator has turned token authentication off.
     Anybody,
 }
 
 /// Where an address is reachable from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AddressScope {
-    /// From this machine alone.
+    /// The address is reachable only from this machine.
     Loopback,
-    /// From other machines.
+    /// The address is reachable from other machines too.
     Elsewhere,
 }
 
@@ -69,9 +69,9 @@ impl AddressScope {
     }
 }
 
-/// Whether a proxy on this machine passed the request on for another machine.
+/// Whether the request has a forwarding header, which shows that a proxy relayed it for another machine.
 ///
-/// A proxy without any of the headers looks like a program on this machine.
+/// A local proxy that adds none of these headers can't be distinguished from a local program.
 pub(crate) fn is_forwarded(headers: &HeaderMap) -> bool {
     FORWARDED.iter().any(|name| headers.contains_key(*name))
 }

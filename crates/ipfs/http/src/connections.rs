@@ -61,11 +61,12 @@ use crate::tls::{HTTP_2, TlsCertificate};
 #[derive(Clone, Debug)]
 pub(crate) struct ListenerKind {
     pub(crate) scope: AddressScope,
-    /// `None` for plain HTTP.
+    /// The TLS certificate; `None` for plain HTTP.
     pub(crate) tls: Option<TlsCertificate>,
     pub(crate) proxies: Arc<[TrustedProxy]>,
     pub(crate) idle_timeout: Duration,
-    /// Doesn't include the overflow connections.
+    /// The maximum number of connections, not counting the overflow connections that only get a health check or status
+    /// 429.
     pub(crate) connections_max: usize,
     pub(crate) budget: MemoryBudget,
 }
@@ -76,7 +77,7 @@ impl ListenerKind {
             scope,
             tls: config.tls.clone().filter(|_| scope == AddressScope::Elsewhere),
             proxies: config.trusted_proxies.as_slice().into(),
-            // hyper adds the timeout to the current time, which must not overflow.
+            // Cap the timeout, because hyper adds it to the current time and the sum must not overflow.
             idle_timeout: config.idle_timeout.min(Duration::from_secs(u32::MAX.into())),
             connections_max: config.connections_max,
             budget,
@@ -86,8 +87,9 @@ impl ListenerKind {
 
 /// Serves all clients of an address until it is drained. Dropping the future closes all connections.
 ///
-/// A connection gets a task only with its first request that isn't a health check. Until then this future serves it. If it
-/// runs on its own thread, health checks and their handshakes never queue behind the tasks of transfers.
+/// This future serves each connection itself, and spawns a task for it only at its first request that isn't a health
+/// check. So if the future runs on its own thread, health checks and their TLS handshakes never queue behind transfer
+/// tasks.
 pub(crate) async fn serve(listener: TcpListener, listener_kind: ListenerKind, router: Router, drain: ConnectionDrain) {
     let mut listener = drain.listener(listener);
     let mut connections = JoinSet::new();
@@ -120,7 +122,8 @@ struct AcceptedConnection {
 }
 
 impl AcceptedConnection {
-    /// Serves the connection until a request isn't a health check. Returns the remaining work, if any.
+    /// Serves the connection until its first request that isn't a health check, and returns the future that serves the
+    /// rest. Returns `None` if the connection closes first.
     async fn until_user_request(mut self) -> Option<BoxFuture<'static, ()>> {
         let is_open = poll_fn(|context| match self.serving.as_mut().poll(context) {
             Poll::Ready(()) => Poll::Ready(false),
@@ -131,7 +134,8 @@ impl AcceptedConnection {
     }
 }
 
-/// Admits connections until the listener closes. The connection limits also limit the length of `connections`.
+/// Accepts connections until the listener closes, and sends them to `connections`. That channel is unbounded, but the
+/// connection limits cap its length.
 async fn accept_all(
     listener: &mut DrainedListener,
     listener_kind: ListenerKind,
@@ -157,7 +161,7 @@ async fn accept_all(
         };
         let mut permit = table.admit(from.ip(), allowance).await;
         if permit.is_none() {
-            // Lets earlier overflow connections respond before they are replaced.
+            // Yield, so that earlier overflow connections can send their responses before this one evicts them.
             yield_now().await;
             permit = overflow.admit(from.ip(), PerAddressConnectionLimit::All).await;
         }
@@ -199,7 +203,7 @@ async fn serve_http2(
     peer: RemoteEndpoint,
     drain: &ConnectionDrain,
 ) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
-    // Otherwise Nagle's algorithm would delay small responses until the client's acknowledgement.
+    // Disable Nagle's algorithm, which would delay small responses until the client's acknowledgement.
     let _unchanged = stream.set_nodelay(true);
     let writes = SocketWriteState::default();
     let mut stream = ClientSocket::new(stream, Arc::clone(&handle), writes.clone());
@@ -208,7 +212,8 @@ async fn serve_http2(
     };
     let mut first = [0];
     timeout(HEADER_TIMEOUT, stream.stream.peek(&mut first)).await??;
-    // A request begins with its method, and a TLS handshake with the byte 22.
+    // Detect plain HTTP on a TLS port: an HTTP request starts with an upper-case method, and a TLS handshake with the
+    // byte 22.
     if first.iter().all(u8::is_ascii_uppercase) {
         let head = "HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain\r\nconnection: close\r\ncontent-length";
         stream.write_all(format!("{head}: {}\r\n\r\n{NEEDS_TLS}", NEEDS_TLS.len()).as_bytes()).await?;
@@ -216,7 +221,8 @@ async fn serve_http2(
     }
     let mut stream = timeout(HEADER_TIMEOUT, TlsAcceptor::from(tls.config()).accept(stream)).await??;
     let is_http_2 = stream.get_ref().1.alpn_protocol() == Some(HTTP_2);
-    // HTTP/2 exchanges frames while idle. There, the idle timeout ends unfinished headers.
+    // Use the header timer only for HTTP/1. HTTP/2 exchanges frames even while idle, so it relies on the idle timeout
+    // to end unfinished headers.
     stream.get_mut().0.header_timer = (!is_http_2).then(|| HeaderTimer::new(handle.idle_period()));
     if is_http_2 {
         Ok(http2::serve_http2(stream, router, handle, peer, listener_kind.idle_timeout, drain).await?)
@@ -225,7 +231,7 @@ async fn serve_http2(
     }
 }
 
-/// HTTP/1.1: one request after the other.
+/// Serves an HTTP/1 connection, one request at a time.
 async fn serve_http1<S>(
     stream: S,
     router: Router,
@@ -253,7 +259,7 @@ where
         let started = handle.begin().map(|running| (service.call(request), running));
         let drain = draining.clone();
         async move {
-            // The connection is about to be closed.
+            // The connection is about to be closed, so don't start the request. Wait until the future is dropped.
             let Some((started, running)) = started else { return pending().await };
             started.await.map(|mut response| {
                 if drain.has_begun() {
@@ -275,7 +281,8 @@ where
             handler,
         );
     let mut connection = pin!(connection);
-    // hyper's graceful shutdown closes an idle connection immediately, even if a request is about to arrive.
+    // Wait for the drain to consider this connection idle before starting hyper's graceful shutdown, which closes an
+    // idle connection immediately, even if a request is about to arrive.
     tokio::select! {
         biased;
         ended = connection.as_mut() => return ended,

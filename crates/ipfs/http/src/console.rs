@@ -23,7 +23,8 @@ use crate::rpc::json::json as answer;
 use crate::token::{TOKENS, Token, TokenName, TokenScope};
 use crate::traffic::RouteGroup;
 
-/// Names go into the query, because browsers remove the valid names `.` and `..` from a path.
+/// Returns the console's routes. Owner and token names are query parameters, because browsers remove the valid names
+/// `.` and `..` from a path.
 pub(crate) fn routes() -> Router<Arc<HandlerState>> {
     Router::new()
         .route("/page/activity", get(activity))
@@ -34,7 +35,7 @@ pub(crate) fn routes() -> Router<Arc<HandlerState>> {
 /// Counters since the node's start, and the cluster's size. Reads no disk, and needs no quorum.
 async fn activity(State(served): State<Arc<HandlerState>>) -> Response {
     let node = &served.node;
-    // Other routes aren't counted, or the console would count its own polling.
+    // Count only these route groups, or the console would count its own polling.
     let statuses =
         [RouteGroup::Gateway, RouteGroup::Rpc, RouteGroup::Pins].map(|route| &served.traffic.of(route).statuses);
     let requests: u64 = statuses.into_iter().flatten().map(|count| count.load(Ordering::Relaxed)).sum();
@@ -57,7 +58,7 @@ async fn set_quota(
     let quota = (quota != "none").then(|| size::parse(&quota)).transpose();
     let quota = quota.map_err(|error| RpcError::bad_request(format!("the quota is invalid: {error}")))?;
     audit(&request, &[owner.to_string(), quota.map_or("no-quota".to_owned(), |bytes| format!("quota:{bytes}"))]);
-    // `set_owner` would create the owner.
+    // Check that the owner exists, because `set_owner` would otherwise create it.
     if served.node.owner(&owner, Consistency::Linearizable).await?.value.is_none() {
         return Ok(not_found("there is no such owner"));
     }
@@ -84,7 +85,7 @@ async fn list_tokens(
         let Some(name) = label.as_str().strip_prefix(TOKENS).and_then(|name| name.parse::<TokenName>().ok()) else {
             continue;
         };
-        // A token of a later release is listed by name alone, so that it can be revoked.
+        // A token that a later release wrote may not decode. List it by name alone, so that it can still be revoked.
         let token = Token::from_target(&reference.target).ok();
         let mut used = None;
         if let Some(token) = token.as_ref().filter(|token| token.quota.is_some()) {
@@ -117,12 +118,13 @@ async fn revoke_token(
         name.unwrap_or_default().parse::<TokenName>().map_err(|error| RpcError::bad_request(error.to_string()))?;
     audit(&request, &[name.to_string()]);
     let existed = delete_reference(&served.node, name.token_label()).await?;
-    // The token is revoked even if this fails, and a later token of the same name ignores the old usage.
+    // Ignore a failure to delete the usage record: the token is already revoked, and a later token of the same name
+    // ignores the old record.
     let _leftover_is_harmless = delete_reference(&served.node, name.usage_label()).await;
     Ok(if existed { StatusCode::NO_CONTENT.into_response() } else { not_found("there is no such token") })
 }
 
-/// Returns whether the reference existed.
+/// Deletes a reference, and returns whether it existed.
 async fn delete_reference(node: &Node, name: Label) -> Result<bool, RpcError> {
     for _ in 0..DELETE_ATTEMPTS_MAX {
         let Some(found) = node.reference(name.clone(), Consistency::Linearizable).await?.value else {

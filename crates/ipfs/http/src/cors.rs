@@ -11,7 +11,7 @@ use crate::handler_state::HttpConfig;
 /// Tells browsers to let pages of all origins read the responses, if the configuration allows that.
 pub(crate) fn readable(router: Router, config: &HttpConfig) -> Router {
     let (preflight, own_header) = match (config.cors, config.public_reads || config.public_shared) {
-        // Exactly as Kubo.
+        // With CORS enabled, send exactly the status and headers that Kubo sends.
         (true, _) => (StatusCode::OK, None),
         (false, true) => (StatusCode::NO_CONTENT, Some("Blockraft-Position")),
         (false, false) => return router,

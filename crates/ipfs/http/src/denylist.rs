@@ -65,7 +65,7 @@ pub struct Denylist {
     functions: BTreeSet<HashCode>,
     /// The denial reason of each rule, by rule number; `None` for an exception.
     reasons: Vec<Option<DenialReason>>,
-    /// The hash of the text, if that has rules.
+    /// The hash of the list's text; `None` if the list has no rules, or was parsed from a reader.
     pub(crate) fingerprint: Option<Multihash>,
 }
 
@@ -97,13 +97,14 @@ impl Denylist {
         self.reasons.len()
     }
 
-    /// Whether everything is served.
+    /// Whether the list has no rules.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.reasons.is_empty()
     }
 
-    /// Why the content at the end of a path isn't served, if so. Empty files and directories are always served.
+    /// Returns why the content at the path `names` below `root` is denied; `None` if it is served. Empty files and
+    /// directories are always served.
     #[must_use]
     pub(crate) fn of_path(&self, root: &Cid, names: &[Bytes]) -> Option<DenialReason> {
         if self.is_empty() {
@@ -114,7 +115,8 @@ impl Denylist {
         own.or_else(|| self.reason(self.denial_above(&subject, names)?)).filter(|_| !is_empty_content(root))
     }
 
-    /// Why a path below an IPNS name or a domain isn't served, if so. A later exception lifts a directory's denial.
+    /// Returns why a path below an IPNS name or a domain is denied; `None` if it is served. A later exception lifts a
+    /// directory's denial.
     pub(crate) fn of_name(&self, name: &str, names: &[Bytes]) -> Option<DenialReason> {
         if self.is_empty() {
             return None;
@@ -123,13 +125,13 @@ impl Denylist {
         self.reason(self.denial_above(&subject, names).max(self.last_match(&subject, names))?)
     }
 
-    /// Why a block isn't served, if so.
+    /// Returns why a block is denied; `None` if it is served.
     #[must_use]
     pub fn of_block(&self, name: &Multihash) -> Option<DenialReason> {
         self.of_path(&Cid::v1(Codec::RAW, *name), &[])
     }
 
-    /// The number of denials that `new` doesn't repeat in any equivalent form. A wider rule of `new` may still cover
+    /// Counts this list's denials that have no equivalent rule in the list `new`. A wider rule of `new` may still cover
     /// them.
     #[must_use]
     pub fn denials_dropped_by(&self, new: &Self) -> usize {
@@ -167,7 +169,7 @@ impl Denylist {
         let invalid = |_| io::Error::new(io::ErrorKind::InvalidData, "a line is not a valid rule");
         let mut source = source.lines();
         let mut start = String::new();
-        // Any header ends before the first rule.
+        // Buffer the lines up to the first rule: they include the list's header, if it has one.
         for line in source.by_ref() {
             let line = line?;
             start.extend([line.as_str(), "\n"]);
@@ -182,7 +184,8 @@ impl Denylist {
         Ok(list.sorted())
     }
 
-    /// The unsorted rules of a text that may have a header, and the reason that the header gives.
+    /// Parses a text that may start with a header. Returns its rules, unsorted, and the default denial reason from the
+    /// header.
     fn begin(text: &str) -> Result<(Self, DenialReason), ParseDenylistError> {
         // A header must precede all rules. Otherwise the header of an appended list would turn the earlier rules into
         // header lines.
@@ -228,7 +231,7 @@ impl Denylist {
         let path = names.join(b"/".as_slice());
         let texts = if self.functions.is_empty() { Vec::new() } else { subject.hashed_texts(&path) };
         let hashes = texts.iter().flat_map(|text| self.functions.iter().map(|function| Multihash::of(*function, text)));
-        // Kubo prefers some forms of rules to others, so a hashed exception may lift only its own hash.
+        // A hashed exception lifts only denials of the same hash, because Kubo prefers some forms of rules to others.
         let hashed = hashes
             .filter_map(|hash| self.hashed.matching(hash).map(|(number, ())| number).max())
             .filter(|number| self.reason(*number).is_some());
@@ -256,14 +259,16 @@ impl Denylist {
             let readings = line.readings(path)?;
             match cid.parse::<Cid>() {
                 Ok(cid) => self.add(&RuleSubject::of_cid(&cid), readings, number),
-                // The cluster can't store a block with an unsupported hash function.
+                // Skip the rule: the cluster can't store a block with an unsupported hash function, so nothing could
+                // match.
                 Err(ParseCidError::Multihash(ParseMultihashError::Unsupported(_))) => return Some(()),
                 Err(_) => return None,
             }
         } else {
             let below = item.strip_prefix("/ipns/")?;
             let (name, path) = below.split_once('/').unwrap_or((below, ""));
-            // Release 0.3.0 accepted any path here, and its lists must still load. An unclear denial covers the whole name.
+            // If the path of a denial can't be parsed, deny the whole IPNS name instead of failing: release 0.3.0
+            // accepted any path here, and its lists must still load.
             let readings =
                 line.readings(path).or_else(|| (!is_exception).then(|| vec![(Vec::new(), PathScope::Exact)]));
             self.add(&RuleSubject::of_name(name), readings.unwrap_or_default(), number);
@@ -320,9 +325,11 @@ fn shortened(line: &str) -> String {
     shown
 }
 
-/// Each parent directory of a request is hashed for each list, so a long path must not multiply the work.
+/// The maximum depth of the parent directories that are checked. Each is hashed for each list, so a long request path
+/// must not multiply the work.
 const PARENT_DEPTH_MAX: usize = 64;
 const PARENT_BYTES_MAX: usize = 2_048;
 
-/// A list in another format, such as JSON, can be one line of megabytes.
+/// The maximum number of characters of an invalid line that an error shows. A list in another format, such as JSON, can
+/// be one line of megabytes.
 const SHOWN_LETTERS_MAX: usize = 200;

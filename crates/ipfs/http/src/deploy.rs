@@ -1,4 +1,4 @@
-//! `PUT /references/NAME`: pins complete content, and moves a reference there.
+//! `PUT /references/NAME`: pins content whose blocks are all stored, and points the reference at it.
 
 use std::sync::Arc;
 
@@ -100,7 +100,7 @@ async fn check_right(node: &Node, caller: &Caller, name: &Label) -> Result<(), R
     })
 }
 
-/// The CID that the reference must have.
+/// The CID that the reference must currently point to for the update to succeed.
 enum ExpectedCid {
     Anything,
     /// `None` if the reference must not exist.

@@ -10,7 +10,7 @@ use std::{fmt, mem};
 use blockraft_files::internal::{DirectoryIndex, DirectoryNode, MemoryBudget, MemoryReservation};
 use parking_lot::Mutex;
 
-/// Evicts the oldest entries, but gives those that were used meanwhile a second chance.
+/// A cache of decoded directory blocks. It evicts the oldest entries, but gives recently used ones a second chance.
 #[derive(Default)]
 pub(crate) struct DirectoryCache(Mutex<CacheEntries>);
 

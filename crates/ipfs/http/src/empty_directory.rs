@@ -1,4 +1,4 @@
-//! The empty directory, which programs expect every Kubo to have, and which is the root of an unused MFS.
+//! The empty directory, which clients expect every Kubo node to have, and which is the root of an unused MFS.
 //!
 //! Reads get the block from memory, so they need no free space and no write permission.
 
@@ -61,7 +61,7 @@ impl BlockAccess for FilteredReadAccess {
     }
 }
 
-/// Stores the empty directory if `cid` names it and the block is absent.
+/// Stores the empty directory's block if `cid` is its CID and the block is absent.
 pub(crate) async fn store(upload: Upload, cid: &Cid) -> Result<(), BlockAccessError> {
     let Some(block) = cid.multihash().and_then(block) else { return Ok(()) };
     if upload.has_blocks(&[*block.multihash()]).await? != [true] {
@@ -70,12 +70,12 @@ pub(crate) async fn store(upload: Upload, cid: &Cid) -> Result<(), BlockAccessEr
     upload.finish(Ok(())).await
 }
 
-/// `None` for any other block.
+/// Returns the length of the empty directory's block if `name` is its multihash, and otherwise `None`.
 pub(crate) fn length(name: &Multihash) -> Option<u64> {
     block(name).map(|block| block.bytes().len() as u64)
 }
 
-/// `None` for any other block.
+/// Returns the empty directory's block if `name` is its multihash, and otherwise `None`.
 pub(crate) fn block(name: &Multihash) -> Option<Block> {
     (name == BLOCK.multihash()).then(|| BLOCK.clone())
 }

@@ -1,15 +1,15 @@
-//! The expiry that a request gives its pins.
+//! Parses the expiry time that a request sets for its pins.
 
 use blockraft_input::{date, duration};
 use blockraft_node::{ClusterTime, PinRequest};
 
-/// The expiry from the values of the RPC's [`OPTIONS`].
+/// Computes a pin's expiry time from the values of the RPC's [`OPTIONS`].
 pub(crate) fn of_options(at: Option<&str>, within: Option<&str>, now: ClusterTime) -> Result<Option<u64>, String> {
     let [at_name, in_name] = OPTIONS;
     match (at, within) {
         (None, None) => Ok(None),
         (Some(_), Some(_)) => Err(format!("send either {at_name} or {in_name}")),
-        // A query turns the unescaped `+` of an offset into a space.
+        // Restore the `+` of a time zone offset: in a query string, an unescaped `+` decodes to a space.
         (Some(text), None) => match text.rsplit_once(' ').filter(|_| date::parse(text).is_err()) {
             Some((time, offset)) => parse(at_name, &format!("{time}+{offset}"), now).map(Some),
             None => parse(at_name, text, now).map(Some),
@@ -32,10 +32,10 @@ pub(crate) fn parse(name: &str, text: &str, now: ClusterTime) -> Result<u64, Str
     Ok(time)
 }
 
-/// The options of the RPC.
+/// The RPC options that set a pin's expiry.
 pub(crate) const OPTIONS: [&str; 2] = ["expire-at", "expire-in"];
 
-/// The key in the `meta` of a pin request.
+/// The key in a pin request's `meta` that sets the expiry.
 pub(crate) const META_KEY: &str = PinRequest::EXPIRY_KEY;
 
 const YEAR_10000: u64 = 253_402_300_800_000;

@@ -1,4 +1,4 @@
-//! Fetches from the IPFS network, as `/pins` and the RPC request and describe them.
+//! Helpers for `/pins` and the RPC that request a fetch from the IPFS network and describe its progress.
 
 use blockraft_catalog::DagNodeId;
 use blockraft_node::swarm::{FetchRequest, FetchState};
@@ -14,7 +14,7 @@ pub(crate) fn request_of(caller: &Caller) -> FetchRequest {
     }
 }
 
-/// A block that a running fetch waits for, and the peers that were asked; `None` if neither is known.
+/// Describes a block that a running fetch is waiting for, and the peers that were asked; `None` if neither is known.
 pub(crate) fn awaited(fetch: &FetchState, missing: &[DagNodeId]) -> Option<String> {
     let block = missing.first().map(|dag_node| format!("waiting for block {}", cid_of(dag_node)));
     let parts: Vec<String> = block.into_iter().chain(fetch.details()).collect();

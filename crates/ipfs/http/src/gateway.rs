@@ -75,7 +75,8 @@ async fn dispatch(State(served): State<Arc<HandlerState>>, request: Request, nex
     let host = origin.as_ref().and_then(|origin| {
         let name = origin.authority.host();
         let host = origin.meaning(&hosts, &request.headers)?;
-        // A domain for subdomains keeps the gateway's own paths, and its site gets all others.
+        // If the host is both a subdomain gateway's domain and a site, the gateway handles its own paths, and the site
+        // gets all others.
         let front_page = hosts.site(name).filter(|_| !is_routed(&request.uri));
         Some((origin, front_page.map_or(host, HostTarget::Site)))
     });
@@ -99,7 +100,7 @@ async fn dispatch(State(served): State<Arc<HandlerState>>, request: Request, nex
         }
         Some((origin, HostTarget::Subdomain { root: label })) => match root_of(label) {
             Ok(root) if label.len() <= LABEL_BYTES_MAX => {
-                // Links in listings name the host that the client used.
+                // Set `Host` to the host that the client used, because links in directory listings are built from it.
                 if let Ok(host) = origin.authority.as_str().parse() {
                     request.headers.insert(header::HOST, host);
                 }
@@ -112,7 +113,7 @@ async fn dispatch(State(served): State<Arc<HandlerState>>, request: Request, nex
             let host = HostRootMapping::Domain(origin.authority.host());
             site::ignore_dates(&mut request.headers);
             let mut response = match site::root(&served.node, reference).await {
-                // The operator chose the root, and no path leads above it.
+                // All blocks are visible here: the operator chose the site's root, and no path leads above it.
                 Ok(root) => serve_root(&served, BlockVisibility::All, &root, host, request).await.into_response(),
                 Err(refusal) => refusal.into_response(),
             };
@@ -121,7 +122,8 @@ async fn dispatch(State(served): State<Arc<HandlerState>>, request: Request, nex
         }
     };
     if is_chosen_by_header {
-        // If a proxy passes on a client's own header, a shared cache must not hand the response to other clients.
+        // `X-Forwarded-Host` may come from the client itself, passed on by a proxy, so a shared cache must not give
+        // this response to other clients.
         response.headers_mut().append(header::VARY, HeaderValue::from_static("X-Forwarded-Host"));
     }
     response
@@ -169,9 +171,9 @@ async fn serve_root(
 
 /// How a host name leads to a root.
 enum HostRootMapping<'a> {
-    /// This label is the root's CID.
+    /// The host is a subdomain, and this DNS label is the root's CID.
     Subdomain(&'a str),
-    /// This domain is a site, or has a DNSLink record.
+    /// This domain is a configured site, or has a DNSLink record.
     Domain(&'a str),
 }
 
@@ -197,7 +199,7 @@ async fn serve_named(State(served): State<Arc<HandlerState>>, request: Request) 
     }
     let named = match ResolvedName::of(&served.node, name).await {
         Ok(named) => named,
-        // The real error would reveal which names belong to the cluster.
+        // Hide the real error, which would reveal which IPNS names belong to the cluster.
         Err(_) if visibility == BlockVisibility::Shared => return Err(GatewayError::unshared()),
         Err(refusal) if served.node.swarm().is_some() => return Ok(for_ttl(Err(refusal))),
         Err(refusal) => return Err(refusal),
@@ -207,7 +209,7 @@ async fn serve_named(State(served): State<Arc<HandlerState>>, request: Request) 
     let is_domain = RequestOrigin::of(&request, &served)
         .is_some_and(|origin| origin.meaning(&served.hosts(), &request.headers) == Some(HostTarget::Domain));
     let result = if is_domain {
-        // A domain for subdomains never serves content under its own origin.
+        // Redirect, because a subdomain gateway never serves content under the origin of its base domain.
         Ok(named.redirect(&request.uri))
     } else {
         site::ignore_dates(&mut request.headers);
@@ -223,7 +225,7 @@ async fn serve_domain(
     mut request: Parts,
 ) -> Result<(Response, Duration), GatewayError> {
     check_denylist(served, domain, request.uri.path())?;
-    // Anybody can write such a record, so the root is the client's choice.
+    // Anybody can write a DNSLink record, so restrict visibility as for a root that the client chose.
     let visibility = BlockVisibility::of(served, &request);
     let is_passing = |status| matches!(status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT);
     let ResolvedName { value, ttl, .. } = match ResolvedName::of(&served.node, domain).await {

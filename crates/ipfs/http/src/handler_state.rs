@@ -28,7 +28,7 @@ use crate::response_timeouts::ResponseTimeouts;
 use crate::tls::TlsCertificate;
 use crate::traffic::TrafficMetrics;
 
-/// Where the server listens, and how it names itself.
+/// The configuration of the HTTP server: its addresses, limits and access rules.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct HttpConfig {
@@ -49,7 +49,8 @@ pub struct HttpConfig {
     pub trusted_proxies: Vec<TrustedProxy>,
     /// How long a connection stays open after a response. It should be longer than a load balancer's idle timeout.
     pub idle_timeout: Duration,
-    /// Content that the gateway and the RPC refuse, until [`Server::denylist`](crate::Server::denylist) replaces them.
+    /// The initial list of content that the gateway and the RPC refuse. [`Server::denylist`](crate::Server::denylist)
+    /// can replace it later.
     pub denylist: Denylist,
     /// The certificate for addresses that other machines can reach.
     pub tls: Option<TlsCertificate>,
@@ -72,7 +73,8 @@ pub struct HttpConfig {
     pub cors: bool,
     /// The gateway's address in routing responses, if clients don't use the bound address.
     pub gateway_url: Option<GatewayUrl>,
-    /// The pages that may use the RPC as programs do: with all permissions where programs need no token.
+    /// The origins of web pages that may call the RPC like any other client. They get all permissions wherever clients
+    /// need no token.
     pub api_origins: Vec<ApiOrigin>,
     /// The defaults of the RPC's `add`.
     pub add_defaults: AddDefaults,
@@ -86,9 +88,9 @@ pub struct HttpConfig {
 pub(crate) struct HandlerState {
     pub(crate) node: Node,
     pub(crate) config: HttpConfig,
-    /// The list in force. The one in `config` is empty.
+    /// The current denylist. The one in `config` is empty.
     pub(crate) denylist: ActiveDenylist,
-    /// The hosts in force. Those in `config` are empty.
+    /// The current virtual hosts. Those in `config` are empty.
     pub(crate) hosts: RwLock<watch::Receiver<Arc<VirtualHosts>>>,
     pub(crate) member_names: watch::Sender<BTreeMap<NodeId, String>>,
     /// Whether the gateway's address speaks TLS.
@@ -96,7 +98,7 @@ pub(crate) struct HandlerState {
     pub(crate) directories: DirectoryCache,
     /// The pins of the Pinning Service API that this node works on.
     pub(crate) active_pins: ActivePins,
-    /// Lets only one client without a token at a time walk from a block up to its pins.
+    /// Lets only one client without a token at a time search for the pins that cover a block.
     pub(crate) walk: tokio::sync::Mutex<()>,
     /// When the last successful linearizable token check began. The replica has all revocations from before then.
     pub(crate) tokens_confirmed: Mutex<Option<Instant>>,
@@ -104,7 +106,7 @@ pub(crate) struct HandlerState {
     /// The number of responses with status 429.
     pub(crate) overloads: Arc<AtomicU64>,
     pub(crate) traffic: Arc<TrafficMetrics>,
-    /// The rates of blocks from and to the IPFS network.
+    /// The transfer rates of blocks from and to the IPFS network.
     pub(crate) bandwidth: Mutex<BandwidthMeter>,
 }
 
@@ -127,10 +129,11 @@ impl HandlerState {
 }
 
 impl HttpConfig {
-    /// Whether a listed origin is known to be the gateway's, which all stored pages share.
+    /// Whether `api_origins` includes an origin that is known to be the gateway's, which all stored pages share.
     pub(crate) fn lists_gateway(&self) -> bool {
         let is_bound = |url: &GatewayUrl| {
-            // Browsers send every name below `localhost` to this machine.
+            // A name below `localhost` also reaches the gateway, because browsers resolve all such names to this
+            // machine.
             let is_alias = url.host.ends_with(".localhost") && self.hosts.find(&url.host).is_none();
             self.gateway.is_some_and(|bound| {
                 bound.port() == url.port && (is_alias || url.is_loopback() || url.address() == Some(bound.ip()))
@@ -139,7 +142,7 @@ impl HttpConfig {
         self.api_origins.iter().filter_map(ApiOrigin::url).any(|url| is_bound(&url) || self.gateway_url == Some(url))
     }
 
-    /// A server without addresses.
+    /// Creates a configuration without listen addresses.
     #[must_use]
     pub fn new(release: impl Into<String>) -> Self {
         Self {

@@ -30,10 +30,10 @@ pub enum AddHostError {
         "{host:?} is not a valid host name: write a name such as \"example.org\", in ASCII, without scheme, port, path or *, and no IP address"
     )]
     Name {
-        /// The text.
+        /// The invalid host name.
         host: String,
     },
-    /// The host would have two meanings.
+    /// The host name is already in use as a site or a subdomain.
     #[error("{host:?} can't be a site and also another site or a subdomain for a CID or IPNS name")]
     Taken {
         /// The host name.
@@ -50,7 +50,7 @@ pub enum AddHostError {
 /// The content that a host name selects.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum HostTarget<'a> {
-    /// A domain whose paths lead to subdomains.
+    /// The base domain of a subdomain gateway, which redirects `/ipfs/CID` paths to subdomains.
     Domain,
     /// `ROOT.ipfs.DOMAIN`, with the root as the client wrote it.
     Subdomain { root: &'a str },
@@ -124,7 +124,8 @@ impl VirtualHosts {
 
 fn subdomain<'a>(name: &'a str, domain: &str) -> Option<HostTarget<'a>> {
     let (front, end) = name.split_at_checked(name.len().checked_sub(domain.len())?)?;
-    // A longer name mustn't become a path gateway: its pages could use the cookies of the subdomain above.
+    // Match names with extra labels in front too. They must not become path gateways, whose pages could use the cookies
+    // of the parent subdomain.
     let (root, namespace) = front.strip_suffix('.').filter(|_| end.eq_ignore_ascii_case(domain))?.rsplit_once('.')?;
     if namespace.eq_ignore_ascii_case("ipfs") {
         return Some(HostTarget::Subdomain { root });
@@ -143,7 +144,7 @@ pub(crate) fn host_name(host: &str) -> Result<String, AddHostError> {
     if name.split('.').all(is_label) && !is_address { Ok(name) } else { Err(AddHostError::Name { host: host.into() }) }
 }
 
-/// The longest part of a name in the DNS.
+/// The maximum length of a DNS label.
 pub(crate) const LABEL_BYTES_MAX: usize = 63;
 
 /// The prefix of reserved references, such as those that hold tokens.

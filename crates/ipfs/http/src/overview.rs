@@ -89,8 +89,8 @@ async fn overview(State(served): State<Arc<HandlerState>>, Extension(caller): Ex
         .into_response()
 }
 
-/// Whether a further voter failure would leave writes running, or the cluster is too small for that. Known only on the
-/// leader.
+/// Returns `true` if writes would survive one more voter failure, or if the cluster is too small to tolerate any.
+/// `None` except on the leader.
 pub(crate) fn has_spare_voter(node: &Node, verdict: &HealthVerdict) -> Option<bool> {
     node.reserve().map(|reserve| match reserve {
         QuorumSafetyMargin::Impossible => true,
@@ -120,7 +120,7 @@ fn gateway(config: &HttpConfig) -> Option<String> {
     (is_loopback || config.public_reads || config.insecure).then_some(url)
 }
 
-/// The state of the node's block store in a word.
+/// Returns a one-word description of the state of the node's block store.
 pub(crate) const fn store_word(store: StoreStatus) -> &'static str {
     match store {
         StoreStatus::Working => "working",

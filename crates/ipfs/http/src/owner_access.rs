@@ -14,7 +14,7 @@ pub(crate) fn allows_command(command: &str) -> bool {
     [BY_CID, OWN, PUBLIC].iter().any(|commands| commands.contains(&command))
 }
 
-/// Reads of content whose CID the caller knows.
+/// The commands that read content whose CID the caller already knows.
 const BY_CID: &[&str] = &[
     "block/get",
     "block/stat",
@@ -45,5 +45,5 @@ const OWN: &[&str] = &[
     "stats/repo",
 ];
 
-/// Versions, and what any peer can learn.
+/// The commands that reveal only versions, or what any IPFS peer can learn.
 const PUBLIC: &[&str] = &["id", "name/resolve", "repo/version", "version"];

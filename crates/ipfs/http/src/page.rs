@@ -37,9 +37,9 @@ impl PageAsset {
     }
 }
 
-/// The browser runs only scripts of this address, and no foreign page can frame the page.
+/// Security headers: the browser runs only scripts from this origin, and no other page can frame this one.
 ///
-/// Requests of the page keep the referrer for the check in the RPC.
+/// The page's requests keep their referrer, which the RPC's cross-origin check needs.
 const HEADERS: [(header::HeaderName, &str); 4] = [
     (
         header::CONTENT_SECURITY_POLICY,

@@ -217,7 +217,8 @@ async fn respond(
     ignored: Option<String>,
 ) -> Result<Response, PinningError> {
     let mut entry = PinEntry::read(&served.node, pins, id).await?;
-    // Another task may have completed the pin a moment ago, and still be measuring the size.
+    // Also wait for a complete pin whose size is unknown: another task may have just completed it, and still be
+    // measuring it.
     if (entry.status.should_continue() || (entry.pin.is_complete && !entry.pin.is_measured))
         && let Some(work) = served.active_pins.begin(&served.node, id, entry.pin.owner.as_ref())
     {

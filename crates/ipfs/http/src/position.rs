@@ -19,8 +19,8 @@ use crate::rpc::guard::{command_in, scope_of};
 use crate::rpc::upload::drain_refused;
 use crate::token::TokenScope;
 
-/// Adds the position to every response, except for clients without access. For a read, this costs only a lookup in the
-/// node's memory.
+/// Adds the log position header to every response, except for clients without access. For a read, this costs only a
+/// lookup in the node's memory.
 pub(crate) fn told(router: Router, served: &HandlerState) -> Router {
     let node = served.node.clone();
     let time_max = served.config.response_timeouts.position;
@@ -34,7 +34,7 @@ pub(crate) fn told(router: Router, served: &HandlerState) -> Router {
             if matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) {
                 return response;
             }
-            // A failed command may have done a part of its work.
+            // A failed command counts as having run, because it may have done part of its work.
             let has_run = status.is_success() || (is_asked && status == StatusCode::INTERNAL_SERVER_ERROR);
             // The response to a write can be ready before this node has applied the entry. Omitting the position is
             // better than sending an older one.
@@ -55,7 +55,8 @@ pub(crate) fn may_write(request: &Request) -> bool {
     !request.method().is_safe() && command.is_none_or(|path| scope_of(command_in(path).0) != TokenScope::Read)
 }
 
-/// Lets a request demand a position. The node catches up first.
+/// Adds middleware that delays a request with a `Blockraft-Position` header until this node has applied the log up to
+/// that position.
 pub(crate) fn carried(router: Router<Arc<HandlerState>>, served: &Arc<HandlerState>) -> Router<Arc<HandlerState>> {
     let node = served.node.clone();
     router.layer(from_fn(move |request: Request, next: Next| {
@@ -77,7 +78,7 @@ pub(crate) fn carried(router: Router<Arc<HandlerState>>, served: &Arc<HandlerSta
     }))
 }
 
-/// Waits until all later reads of the node reflect the position.
+/// Waits until all later reads on this node reflect the log position `at_least`.
 async fn catch_up(node: &Node, at_least: Position) -> Result<(), Response> {
     let caught_up = node.count(Consistency::Confirmed { at_least }).await;
     caught_up.map(|_| ()).map_err(|error| {

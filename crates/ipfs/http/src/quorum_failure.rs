@@ -5,7 +5,8 @@ use std::sync::Arc;
 use axum::response::Response;
 use blockraft_node::ErrorKind;
 
-/// An extension of such a response, which renders the response again with a longer message.
+/// A response extension that marks an error as possibly caused by a missing quorum. It can render the response again
+/// with a longer message.
 #[derive(Clone)]
 pub(crate) struct QuorumFailure {
     message: String,

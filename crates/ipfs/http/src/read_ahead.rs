@@ -39,19 +39,20 @@ impl<A: BlockAccess + Clone + 'static> PrefetchedEntryAccess<A> {
         self.root.as_ref().map_or(0, |root| root.bytes().len())
     }
 
-    /// `range` of the file `cid`, for a client that may be slow.
+    /// Streams the bytes `range` of the file `cid` to a client that may be slow.
     pub(crate) fn download(self, cid: Cid, range: Range<u64>) -> BoxStream<'static, Result<Bytes, CatError>> {
         let inner = self.inner();
         download_opened(self, inner, cid, range)
     }
 
-    /// The access without the root.
+    /// Returns the underlying block access, without the prefetched root block.
     pub(crate) fn inner(&self) -> A {
         self.access.clone()
     }
 }
 
-/// How many entries to read at once in a directory below `depth` others, and the memory for their roots.
+/// Returns how many entries to prefetch at once in a directory at nesting depth `depth`, and the memory reserved for
+/// their root blocks.
 pub(crate) fn entries_ahead(budget: &MemoryBudget, depth: usize) -> (usize, MemoryReservation) {
     let memory = budget.try_reserve(ENTRIES_AHEAD * SMALL_BYTES_MAX as usize).filter(|_| depth < DEPTH_MAX);
     memory.map_or_else(|| (1, MemoryReservation::default()), |memory| (ENTRIES_AHEAD, memory))
@@ -68,7 +69,7 @@ pub(crate) async fn read_roots<A: BlockAccess + Clone>(
     let roots = if names.is_empty() { Vec::new() } else { access.get_blocks(&names).await.unwrap_or_default() };
     let mut roots = roots.into_iter();
     let mut with_root = |entry: Entry| {
-        // The size in a link may be false.
+        // Check the block's real length too, because the size in a link may be false.
         let root =
             small(&entry).and_then(|_| roots.next()?).filter(|root| root.bytes().len() as u64 <= SMALL_BYTES_MAX);
         (entry, PrefetchedEntryAccess { access: access.clone(), root })
@@ -102,8 +103,9 @@ impl<A: BlockAccess> BlockAccess for PrefetchedEntryAccess<A> {
     }
 }
 
-/// Together these limits allow 8 MiB of prefetched blocks. With false sizes in the links, a read briefly holds 32
-/// blocks of any length, as the read of a file does.
+/// The maximum number of directory entries to prefetch at once. Together with the size and depth limits, this allows 8
+/// MiB of prefetched blocks. If links state false sizes, a read briefly holds 32 blocks of any length, as the read of a
+/// file does.
 const ENTRIES_AHEAD: usize = 32;
 const SMALL_BYTES_MAX: u64 = 32 << 10;
 const DEPTH_MAX: usize = 8;

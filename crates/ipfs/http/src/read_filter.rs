@@ -29,7 +29,7 @@ impl ContentReadFilter {
         names.iter().try_for_each(|name| self.check(name, |lists| lists.of_block(name)))
     }
 
-    /// Also applies to an identity CID, which is read without a block.
+    /// Fails if `cid` is denied. Also covers identity CIDs, which are read without a block.
     pub(crate) fn check_cid(&self, cid: &Cid) -> Result<(), BlockedContent> {
         self.check(cid, |lists| lists.of_path(cid, &[]))
     }
@@ -42,7 +42,7 @@ impl ContentReadFilter {
     pub(crate) fn check_name(&self, path: &str, below: &[Bytes]) -> Result<(), BlockedContent> {
         let Some(named) = path.strip_prefix("/ipns/") else { return Ok(()) };
         let (name, rest) = named.split_once('/').unwrap_or((named, ""));
-        // Any root will do to normalise the path.
+        // Normalise the path by parsing it below a dummy root CID.
         let parsed = format!("/ipfs/bafkqaaa/{rest}").parse::<ContentPath>();
         let names = [parsed.map(|path| path.names).unwrap_or_default().as_slice(), below].concat();
         self.check(format_args!("this path below /ipns/{name}"), |lists| lists.of_name(name, &names))

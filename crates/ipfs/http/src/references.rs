@@ -36,7 +36,7 @@ async fn list(
         Some(owner) => granted(&served.node, owner, after.as_ref()).await?,
         None => served.node.references(String::new(), after, PAGE, Consistency::default()).await?.value,
     };
-    // Reserved references hold tokens, among other records.
+    // Hide the reserved references, which hold tokens and other internal records.
     let shown = page.references.iter().filter(|(name, _)| !ReservedReferenceKind::covers(name.as_str()));
     let hosts = served.hosts();
     let shown: Vec<Value> = shown
@@ -57,7 +57,8 @@ async fn list(
     Ok(([(header::CACHE_CONTROL, "no-store")], answer(StatusCode::OK, &body)).into_response())
 }
 
-/// The targets of a reference, the current one first. To an owner, the references of others don't exist.
+/// Lists the current and earlier targets of a reference, the current one first. An owner can't see the references of
+/// other owners.
 pub(crate) async fn history(
     State(served): State<Arc<HandlerState>>,
     Path(name): Path<String>,
@@ -85,7 +86,8 @@ pub(crate) async fn history(
     let mut versions = Vec::new();
     for (ReferenceTarget(cid), index) in targets(reference) {
         let pins = node.pin_set().of(&cid).await?;
-        // A CID is enough to read content, and the reference may have belonged to another owner.
+        // Hide earlier versions that the calling owner hasn't pinned: a CID is enough to read content, and the
+        // reference may have belonged to another owner.
         let is_foreign = caller.owner().is_some_and(|owner| pins.iter().all(|pin| pin.owner.as_ref() != Some(owner)));
         if is_foreign && !versions.is_empty() {
             continue;
@@ -104,13 +106,13 @@ pub(crate) async fn history(
     Ok(([(header::CACHE_CONTROL, "no-store")], answer(StatusCode::OK, &body)).into_response())
 }
 
-/// Each target with the log index that set it.
+/// Returns the current and earlier targets of a reference, each with the log index that set it.
 fn targets(reference: Reference) -> Vec<(ReferenceTarget, u64)> {
     let all = once((reference.target, reference.set)).chain(reference.history);
     all.map(|(target, set)| (target, set.index.0)).collect()
 }
 
-/// The references that an owner may move. They fit on one page.
+/// Lists the references that an owner may update. They fit on one page.
 async fn granted(node: &Node, owner: &Owner, after: Option<&Label>) -> Result<ReferencePage, ReadError> {
     let names =
         node.owner(owner, Consistency::default()).await?.value.map(|record| record.references).unwrap_or_default();

@@ -5,11 +5,11 @@ use std::time::Duration;
 /// After each of these timeouts, the response is sent with what is known by then.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ResponseTimeouts {
-    /// For the `Blockraft-Position` header.
+    /// How long to wait for the value of the `Blockraft-Position` header.
     pub(crate) position: Duration,
-    /// For a pin of the Pinning Service API to complete. Most pins do so in time.
+    /// How long to wait for a pin of the Pinning Service API to complete. Most pins do so in time.
     pub(crate) pin: Duration,
-    /// For each catalog read of `/metrics` and `/overview`. A slow disk must not hold up diagnostics.
+    /// How long to wait for each catalog read of `/metrics` and `/overview`. A slow disk must not hold up diagnostics.
     pub(crate) catalog: Duration,
 }
 

@@ -1,4 +1,5 @@
-//! Delegated routing: names the gateways of the members as providers of stored blocks, and this node's peer for shared ones.
+//! Delegated routing: lists the members' gateways as providers of stored blocks, and this node's IPFS peer as a
+//! provider of shared blocks.
 //!
 //! Each node records its gateway's address in a reference under `blockraft/gateway/`. A gateway that listens on all
 //! addresses is listed with the host of its member address.
@@ -92,7 +93,8 @@ async fn has(node: &Node, name: Multihash) -> Result<bool, ReadError> {
 
 /// The gateways that the client can use, with their peer ids. This node's is the first.
 async fn reachable(served: &HandlerState, caller: &Caller, request: &Parts) -> Vec<(String, GatewayUrl)> {
-    // The node itself may know a private address only.
+    // Without a configured `gateway_url`, give a remote client the address that it used: the node itself may know only
+    // a private address.
     let is_known = matches!(caller, Caller::Local) || served.config.gateway_url.is_some();
     let used = RequestOrigin::of(request, served).filter(|_| !is_known);
     let own = used.map(|used| GatewayUrl::of(&used.authority, used.has_tls)).or_else(|| gateways::own(served));

@@ -107,7 +107,7 @@ async fn respond(
     let result = admit(command, call, lacks_swarm).await;
     match &result {
         _ if lacks_swarm => record.end(|| "refused: no swarm".to_owned()),
-        // The command of a stream may still run, and notes its outcome itself.
+        // A streaming command may still be running, and writes its own outcome to the audit record.
         Ok(response) if response.headers().contains_key(TRAILER) => {}
         Ok(_) | Err(_) => record.end(|| audit::outcome(&result)),
     }
@@ -144,7 +144,8 @@ async fn run(command: &str, signature: &CommandSignature, call: RpcCall) -> Resu
     };
     signature.count_arguments(&call.query)?;
     if reads_content(command) {
-        // Otherwise a member that lags, or has just started, would miss a takedown.
+        // Wait for the current cluster settings. Otherwise a member that lags, or has just started, would miss a
+        // takedown.
         Box::pin(call.node().until_settings_hold()).await?;
     }
     match command {
@@ -230,7 +231,8 @@ fn reads_content(command: &str) -> bool {
     )
 }
 
-/// Whether a command may get arguments in an upload: commands that store files have another use for uploads.
+/// Whether a command accepts further arguments in the request body. Commands that store files use the body for the
+/// files.
 fn takes_list(command: &str) -> bool {
     matches!(
         command,

@@ -52,7 +52,7 @@ impl Server {
     /// # Errors
     ///
     /// An address is taken, or other machines could connect without TLS and the configuration doesn't allow plain HTTP.
-    /// Or the configuration both demands tokens and does without, or opens the RPC to the gateway's origin.
+    /// Or the configuration both requires and waives tokens, or opens the RPC to the gateway's origin.
     pub async fn bind(node: Node, config: HttpConfig) -> io::Result<Self> {
         Self::bind_as(node, config, |address| AddressScope::of(address.ip())).await
     }
@@ -70,7 +70,7 @@ impl Server {
         Self::bind_with(node, config, denylist, |address| AddressScope::of(address.ip())).await
     }
 
-    /// [`bind`](Self::bind) with another rule for [`AddressScope`].
+    /// Like [`bind`](Self::bind), but `address_scope` decides the [`AddressScope`] of each address.
     pub(crate) async fn bind_as(
         node: Node,
         mut config: HttpConfig,
@@ -115,7 +115,7 @@ impl Server {
             let refusal = "API and gateway need different ports: browsers would let stored pages call the RPC";
             return Err(io::Error::new(io::ErrorKind::InvalidInput, refusal));
         }
-        // Clients are told of the bound port.
+        // Store the address that was actually bound, because its port is reported to clients.
         config.gateway = gateway.as_ref().map(|gateway| gateway.socket.local_addr()).transpose()?;
         if config.lists_gateway() {
             let refusal = "every stored page could call the RPC: remove the gateway's origin from http_api_origins";
@@ -227,7 +227,8 @@ impl Server {
         open.merge(guarded(closed, &self.served, address_scope, RouteAudience::Holders)).merge(pinning::explained(pins))
     }
 
-    /// Lets requests demand a position, and explains the failures that a missing quorum causes.
+    /// Adds the API middleware that waits for a requested log position, and that explains failures caused by a missing
+    /// quorum.
     fn at_api(&self, routes: Router<Arc<HandlerState>>) -> Router<Arc<HandlerState>> {
         with_verdict(carried(routes, &self.served), &self.served.node)
     }

@@ -26,7 +26,8 @@ pub async fn redirects_warnings<A: BlockAccess + Clone>(access: &A, root: &Cid) 
     warnings
 }
 
-/// Adds to `problems`. The error says why the check ended early.
+/// Checks the site's `_redirects` file, and appends its findings to `problems`. An error says why the check ended
+/// early.
 async fn check<A: BlockAccess + Clone>(site: &SiteFiles<'_, A>, problems: &mut Vec<String>) -> Result<(), String> {
     let text = match site.rules().await {
         Ok(text) => text.unwrap_or_default(),
@@ -61,7 +62,7 @@ async fn visit<A: BlockAccess + Clone>(
     let path = site.page(destination).await?;
     let Err(mut refusal) = site.open(&path).await else { return Ok(()) };
     if destination.status.is_redirection() && refusal.is_about_a_name() {
-        // An earlier rule may handle the missing target.
+        // This is no redirect loop if an earlier rule handles the missing target.
         if rules.apply(&path.names).ok().flatten().as_ref() != Some(destination) {
             return Ok(());
         }
@@ -78,5 +79,5 @@ fn problem(refusal: GatewayError) -> Result<String, String> {
 const RULES: &str = "_redirects";
 const SHOWN_MAX: usize = 10;
 
-/// Each target costs a few block reads.
+/// The maximum number of rule targets that are checked. Each costs a few block reads.
 const TARGETS_MAX: usize = 256;

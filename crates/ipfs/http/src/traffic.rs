@@ -29,9 +29,9 @@ pub(crate) enum RouteGroup {
 
 #[derive(Debug, Default)]
 pub(crate) struct RouteCounters {
-    /// Requests for each of [`STATUSES`].
+    /// The number of requests for each status class in [`STATUSES`].
     pub(crate) statuses: [AtomicU64; STATUSES.len()],
-    /// Requests for each of [`SECONDS`], and longer ones.
+    /// A histogram of request durations: one counter for each limit in [`SECONDS`], and one for longer requests.
     pub(crate) times: [AtomicU64; SECONDS.len() + 1],
     pub(crate) microseconds: AtomicU64,
 }
@@ -107,7 +107,7 @@ pub(crate) const ROUTES: [(RouteGroup, &str); 4] = [
     (RouteGroup::Other, "other"),
 ];
 
-/// The first is for requests that ended before their response.
+/// The labels of the status classes. `none` is for requests that ended before they got a response.
 pub(crate) const STATUSES: [&str; 5] = ["none", "2xx", "3xx", "4xx", "5xx"];
 
 pub(crate) const SECONDS: [f64; 14] =

@@ -17,7 +17,7 @@ pub(crate) enum BlockVisibility {
 }
 
 impl BlockVisibility {
-    /// For a request whose client chooses the root.
+    /// Returns the visibility for a request whose root is chosen by the client, as opposed to a configured site.
     pub(crate) fn of(served: &HandlerState, request: &Parts) -> Self {
         let has_token = matches!(request.extensions.get(), Some(Caller::Holder(..)));
         if served.config.public_shared && !has_token { Self::Shared } else { Self::All }
@@ -28,17 +28,18 @@ impl BlockVisibility {
         match self {
             Self::All => Ok(true),
             Self::Shared => {
-                // One walk at a time, so that the node's other slots for long reads stay free for the swarm and for
-                // token holders.
+                // Run one search for covering pins at a time, so that the node's other slots for long reads stay free
+                // for the swarm and for token holders.
                 let _guard = served.walk.lock().await;
                 served.node.is_marked_shared(name).await
             }
         }
     }
 
-    /// An identity CID needs a mark too: otherwise, anybody could make the gateway serve a page of their own.
+    /// Whether the client may read the root. An identity CID must be marked for sharing too, or anybody could make the
+    /// gateway serve a page of their own.
     pub(crate) async fn includes_root(self, served: &HandlerState, root: &Cid) -> Result<bool, ReadError> {
-        // Clients probe a gateway with the empty identity CID.
+        // Always allow the empty identity CID, which clients use to probe a gateway.
         let is_probe = matches!(root.target(), CidTarget::Inline(bytes) if bytes.is_empty());
         Ok(self == Self::All || is_probe || self.includes(served, PinRoot::for_cid(root).dag_node().multihash).await?)
     }

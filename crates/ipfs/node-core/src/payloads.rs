@@ -74,7 +74,7 @@
 //! 7. **At startup**, report the membership, every uncompacted entry as `Replayed`, the applied inlined bodies as
 //!    `InlineApplied` (as fast as [`PayloadExchange::has_capacity_for_inline`] allows), and then `ReplayFinished`. The loop can
 //!    run during the replay; only compaction and reclamation wait for it.
-//! 8. **Serve catalog row queries in the loop**, so that each result reflects exactly the entries reported as
+//! 8. **Serve catalog queries (`CheckRows`) in the loop**, so that each result reflects exactly the entries reported as
 //!    `Applied`.
 //!
 //! # Errors

@@ -28,7 +28,8 @@ use crate::read_response::Written;
 use crate::runtime;
 use crate::token::{Token, TokenName};
 
-/// The account of a call. Bytes that were charged and not used are given back when the account is dropped.
+/// The quota account that one API call charges. Bytes that were charged and not used are refunded when the account is
+/// dropped.
 #[derive(Debug)]
 pub struct QuotaAccount(ChargedQuotaAccount);
 
@@ -38,7 +39,7 @@ enum ChargedQuotaAccount {
     Token(Box<TokenAccount>),
 }
 
-/// The catalog charges each block, until the block is pinned or deleted, or its upload fails.
+/// An owner's account. Each block stays charged in the catalog until it is pinned or deleted, or its upload fails.
 #[derive(Debug)]
 struct OwnerAccount {
     node: Node,
@@ -48,7 +49,8 @@ struct OwnerAccount {
     /// The blocks that were charged since the last acknowledgement. Beyond [`NAMES_MAX`], the list is incomplete, and
     /// the catalog is scanned.
     names: parking_lot::Mutex<BTreeSet<Multihash>>,
-    /// Each put holds a read lock, so that a refund comes after all puts.
+    /// Whether the account has been refunded or settled, and accepts no more puts. Each put holds a read lock, so that
+    /// a refund comes after all puts.
     has_failed: RwLock<bool>,
     has_collected: AtomicBool,
 }
@@ -70,7 +72,7 @@ struct TokenAccount {
     balance: Mutex<AccountBalance>,
 }
 
-/// The byte counts of one call.
+/// The bytes that one API call has charged to a token.
 #[derive(Clone, Copy, Debug, Default)]
 struct AccountBalance {
     /// Bytes that were charged but not used yet.
@@ -87,7 +89,7 @@ struct TokenUsageCounter {
 }
 
 impl QuotaAccount {
-    /// The account of a token with an owner or a quota.
+    /// Creates the account for a call made with `token`; `None` if the token has neither an owner nor a quota.
     #[must_use]
     pub fn of(node: &Node, name: &TokenName, token: &Token) -> Option<Arc<Self>> {
         if let Some(owner) = token.owner() {
@@ -137,7 +139,7 @@ impl QuotaAccount {
         }
     }
 
-    /// The owner that pays, unless a token does.
+    /// The owner whose quota is charged; `None` if a token's own quota is charged.
     pub(crate) const fn owner(&self) -> Option<&Owner> {
         match &self.0 {
             ChargedQuotaAccount::Owner(account) => Some(&account.owner),
@@ -169,7 +171,8 @@ impl QuotaAccount {
                 account.settle(upload, settlement).await?;
                 Ok(account.imports_of(upload).await?.contains(&import))
             }
-            // Very rarely, two imports of the same log entry map to the same upload id.
+            // Don't discard the charges if another open import shares this upload id, which very rarely happens to two
+            // imports of the same log entry.
             QuotaChargeOutcome::Discard if account.imports_of(upload).await?.iter().any(|open| *open != import) => {
                 Ok(false)
             }
@@ -295,7 +298,7 @@ impl OwnerAccount {
         let mut through = None;
         let admitted = async {
             self.charge(&sizes, session, &mut through).await?;
-            // Only blocks that fit in the quota may cause a deletion.
+            // Do this after the charge, so that only an upload that fits in the quota can trigger garbage collection.
             self.limit_waste().await
         };
         let written = match admitted.await {
@@ -317,7 +320,8 @@ impl OwnerAccount {
         written
     }
 
-    /// Garbage below the limit is collected once per request, since open imports may protect it for a long time.
+    /// Collects the owner's garbage if there is much of it, and fails if it still exceeds the limit. Below the limit,
+    /// it is collected only once per request, since open imports may protect it for a long time.
     async fn limit_waste(&self) -> Result<(), QuotaChargeError> {
         match self.node.waste_level(&self.owner, SHARED_GARBAGE_BYTES).await? {
             UnchargedBytesLevel::Tolerated => return Ok(()),
@@ -335,7 +339,8 @@ impl OwnerAccount {
         }
     }
 
-    /// The catalog records which blocks a large upload has, so the node needn't keep their multihashes in memory.
+    /// Acknowledges or discards the charges of `upload`. The blocks of a large upload are looked up in the catalog, so
+    /// the node needn't keep their multihashes in memory.
     async fn settle(&self, upload: u64, settlement: QuotaChargeOutcome) -> Result<(), QuotaChargeError> {
         let known = Vec::from_iter(self.names.lock().iter().copied());
         let reader = &self.node.shared.reader;
@@ -387,7 +392,8 @@ impl OwnerAccount {
         Ok(position.index)
     }
 
-    /// Sets `through` to the entry of the last charge, also if a later one fails.
+    /// Charges the blocks to the owner, in batches. Sets `through` to the log index of the last successful charge, even
+    /// if a later one fails.
     async fn charge(
         &self,
         sizes: &[(Multihash, u32)],
@@ -457,7 +463,7 @@ impl Drop for TokenAccount {
         let ledger = self.ledger.clone();
         let left = self.balance.get_mut().left;
         if runtime::can_spawn() && left > 0 {
-            // A call may end with a disconnect and can't wait then, so refund in the background.
+            // Refund the unused bytes in the background: `drop` can't wait, and a call may end with a disconnect.
             runtime::spawn(async move { ledger.subtract(left).await });
         }
     }
@@ -501,10 +507,11 @@ impl TokenUsageCounter {
             None => None,
         };
         for attempt in 0..ATTEMPTS_MAX {
-            // The local replica may lag. In that case the first compare-and-swap fails.
+            // Try a cheap local read first. If the local replica lags, the compare-and-swap fails, and the retry reads
+            // linearizably.
             let consistency = if attempt == 0 { Consistency::Local } else { Consistency::Linearizable };
             let token = node.reference(self.name.token_label(), consistency).await?.value;
-            // A new token with the same name has its own usage.
+            // Stop if the token was removed or replaced: a new token with the same name has its own usage.
             if token.is_none_or(|reference| reference.target != self.token.to_target()) {
                 if attempt == 0 {
                     continue;
@@ -520,7 +527,7 @@ impl TokenUsageCounter {
             match node.change_reference(ReferenceChange { name: name.clone(), expected, target }).await {
                 Ok(_) => return Ok(()),
                 Err(ReferenceError::Write(error)) => return Err(error.into()),
-                // Another call changed the usage first.
+                // Another call changed the usage first, so retry.
                 Err(_) => {}
             }
         }
@@ -540,6 +547,6 @@ const PLACEHOLDERS_MAX: usize = 256;
 /// The maximum number of attempts to update the usage. Each failed attempt means that another call succeeded.
 const ATTEMPTS_MAX: usize = 64;
 
-/// A refund is retried for at least an hour.
+/// The maximum number of retries of a refund. With `REFUND_PAUSE` between them, they last at least an hour.
 const REFUND_ATTEMPTS_MAX: usize = 720;
 const REFUND_PAUSE: Duration = Duration::from_secs(5);

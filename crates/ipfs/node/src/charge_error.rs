@@ -15,7 +15,7 @@ pub enum QuotaChargeError {
     /// The bytes exceed the token's quota.
     #[error("the token's quota of {quota} bytes is used up: {used} bytes are stored, and {wanted} more were requested")]
     UsedUp {
-        /// The quota.
+        /// The token's quota, in bytes.
         quota: u64,
         /// The bytes charged so far.
         used: u64,
@@ -25,7 +25,7 @@ pub enum QuotaChargeError {
     /// The usage couldn't be read.
     #[error("reading the token's usage")]
     Read(#[from] ReadError),
-    /// A newer release wrote the usage.
+    /// The token's usage record is in an unknown format, because a newer release wrote it.
     #[error("reading the token's usage")]
     Foreign(#[from] UnrecognizedRecordError),
     /// The write of the charge failed, or its outcome is unknown.
@@ -64,7 +64,7 @@ pub enum QuotaChargeError {
     )]
     #[non_exhaustive]
     QuotaExceeded {
-        /// The quota.
+        /// The owner's quota, in bytes.
         quota: u64,
         /// The owner's usage.
         used: u64,

@@ -74,7 +74,8 @@ impl ConsensusLoopPlacement {
     }
 }
 
-/// The state machine blocks while too many inlined blocks wait for the store, which would hang a simulation.
+/// In a simulation, waits until the next entries can be applied without blocking. The state machine blocks while too
+/// many inlined blocks wait for the block store, which would hang the simulation.
 async fn ready_to_apply(inline: Arc<PendingInlineBlocks>) {
     runtime::delay(BlockingWork::Apply).await;
     while !inline.has_space() {

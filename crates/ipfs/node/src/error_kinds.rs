@@ -24,7 +24,8 @@ use crate::swarm::fetch_requests::FetchError;
 use crate::swarm::traits::{SwarmError, SwarmErrorKind};
 use crate::tiering::admin::BucketError;
 
-/// The kind of any error that a node's failure has caused, such as an error of `blockraft-files`.
+/// Classifies an error by searching its chain of causes for a node error, which may be wrapped in an error of
+/// `blockraft-files`, for example.
 ///
 /// The result is [`Failed`] if neither the error nor any of its causes comes from a node or from `blockraft-files`.
 #[must_use]
@@ -51,12 +52,13 @@ const fn members_kind(error: &MembersError) -> ErrorKind {
         MembersError::Refused(_) => Invalid,
         MembersError::LastCopy { .. } | MembersError::CopiesUnconfirmed { .. } => Failed,
         MembersError::Stopping => Stopped,
-        // A change that has begun continues by itself.
+        // The outcome is unknown, because a membership change that has begun continues by itself.
         MembersError::NotYet { .. } => Unknown,
     }
 }
 
-/// The catalog stores only the text of a fetch's failure, which another member, of any release, may have written.
+/// Derives the error kind of a failed fetch from its message. The catalog stores only that text, which another member
+/// of any release may have written.
 fn stored_failure_kind(reason: &str) -> ErrorKind {
     if reason.ends_with(&NotProposedReason::DiskFull.to_string()) { ErrorKind::StorageFull } else { Failed }
 }

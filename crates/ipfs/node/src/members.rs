@@ -10,10 +10,11 @@ pub use crate::members_error::MembersError;
 /// A node to be added.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewMember {
-    /// An id that was never used: see [`Membership::next_id`](blockraft_types::Membership::next_id).
+    /// The new node's id, which must never have been used: see
+    /// [`Membership::next_id`](blockraft_types::Membership::next_id).
     pub node: NodeId,
-    /// The incarnation of the data directory.
+    /// The incarnation of the new node's data directory.
     pub incarnation: Incarnation,
-    /// The address for other members.
+    /// The address at which the other members reach the node.
     pub address: PeerAddress,
 }

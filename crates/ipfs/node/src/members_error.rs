@@ -19,7 +19,7 @@ pub enum MembersError {
     /// copy it, or call [`change_members_accepting_data_loss`](crate::Node::change_members_accepting_data_loss).
     #[error("refused: {reason}")]
     LastCopy {
-        /// What would be lost.
+        /// A description of the data that would be lost.
         reason: String,
     },
     /// Nothing was changed, because no remaining member has shown in time that it has all blocks and IPNS keys.

@@ -97,28 +97,30 @@ pub(crate) struct NodeState {
     pub(crate) dumps: OpenDumps,
     pub(crate) readings: Arc<AuditReadState>,
     pub(crate) put_session: OwnSession,
-    /// Only for the uploads of owners: the catalog distinguishes them from other puts by their session.
+    /// The session for uploads that are charged to an owner. The catalog distinguishes them from other puts by their
+    /// session.
     pub(crate) upload_session: OwnSession,
-    /// Separate from the put session, so that puts that wait for free space don't block the commands that free it.
+    /// The session for commands other than puts. It is separate so that puts that wait for free space don't block the
+    /// commands that free it.
     pub(crate) command_session: OwnSession,
     pub(crate) mfs_inbox: crate::mfs::inbox::MfsInbox,
-    /// Held by the MFS change in progress.
+    /// The lock that serializes this node's MFS commits.
     pub(crate) mfs_commit_lock: Arc<tokio::sync::Mutex<()>>,
     /// Locks that serialize quota charges. All calls with the same token use the same lock.
     pub(crate) charging: [tokio::sync::Mutex<()>; 16],
     pub(crate) swarm: SwarmAttachment,
     pub(crate) settings: crate::settings_state::SettingsState,
     pub(crate) report_router: Arc<HealthReportRouter>,
-    /// The latest result of asking all members for their reports.
+    /// The cached cluster health, from the last time that all members were asked for their reports.
     pub(crate) cluster_health: tokio::sync::Mutex<Option<Arc<ClusterHealth>>>,
     pub(crate) is_shutting_down: AtomicBool,
     pub(crate) tasks: NodeTasks,
-    /// Set once a stop has closed the parts, which a later node may open again.
+    /// Set once the shutdown has closed the transport and the stores, which a later node may then open again.
     pub(crate) closed: OnceCell<()>,
 }
 
 impl Node {
-    /// The memory that all transfers of clients share. It has no limit until one is set.
+    /// The memory budget that all client uploads and downloads share. It is unlimited until a limit is set.
     #[doc(hidden)]
     #[must_use]
     pub fn memory_budget(&self) -> &MemoryBudget {
@@ -198,7 +200,7 @@ impl Node {
         RaftStats::of(&self.shared.driver)
     }
 
-    /// Role, term and leader, to be watched.
+    /// A watch channel with this node's role, its term and the current leader.
     #[must_use]
     pub fn roles(&self) -> watch::Receiver<RoleStatus> {
         self.shared.driver.roles()
@@ -218,7 +220,7 @@ impl Node {
     ///
     /// Watch [`roles`](Self::roles) for the result.
     pub fn transfer_leadership(&self, to: NodeId) {
-        // A stopped node doesn't lead.
+        // Ignore the error: a stopped node has no leadership to transfer.
         let _ = self.shared.driver.transfer_leadership(to);
     }
 
@@ -270,7 +272,8 @@ impl Node {
         }
     }
 
-    /// Closes the parts once. Concurrent calls wait, and one of them takes over if the first is cancelled.
+    /// Closes the transport, the block store and the tasks, exactly once. Concurrent calls wait, and one of them takes
+    /// over if the first is cancelled.
     async fn close(&self) {
         self.shared.closed.get_or_init(|| self.close_parts()).await;
     }
@@ -307,8 +310,8 @@ impl Node {
 
 // The cluster's time, and timeouts that adapt to the round-trip time between members.
 impl Node {
-    /// The median of the voters' clocks. Count [expiries](crate::PinSet::expiring) from it, because this machine's clock
-    /// may be wrong.
+    /// The median of the voters' clocks. Compute [expiry times](crate::PinSet::expiring) from it, because this
+    /// machine's clock may be wrong.
     ///
     /// Falls back to this machine's clock until the node has read the clocks of a majority.
     #[must_use]
@@ -316,14 +319,15 @@ impl Node {
         self.shared.reader.clock.time()
     }
 
-    /// The [cluster's time](Self::cluster_time), without the fallback.
+    /// The [cluster's time](Self::cluster_time), or `None` until the node has read the clocks of a majority.
     #[doc(hidden)]
     #[must_use]
     pub fn majority_time(&self) -> Option<ClusterTime> {
         self.shared.reader.clock.majority_time()
     }
 
-    /// Extends the timeout `base` by the round trips of a number of writes or linearizable reads, one after the other.
+    /// Extends the timeout `base` by the network round trips that `requests` consecutive writes or linearizable reads
+    /// take.
     #[doc(hidden)]
     #[must_use]
     pub fn adaptive_timeout(&self, base: Duration, requests: u32) -> Duration {
@@ -342,14 +346,15 @@ impl Node {
     /// A large denylist is loaded in the background: its previous version and the appended rules apply meanwhile.
     ///
     /// # Errors
-    /// The node is behind, or is new and hasn't caught up.
+    /// The node lags behind the leader, or is new and hasn't caught up.
     pub async fn until_settings_hold(&self) -> Result<(), ReadError> {
         let gate = &self.shared.settings;
         let reader = &self.shared.reader;
         let Some(in_force) = *gate.in_force.borrow() else { return Ok(()) };
         let deadline = reader.deadline();
         if reader.freshness.proof(reader.now()).is_none() {
-            // Passing the clock's origin as the current time accepts a freshness proof of any age.
+            // Check whether the node has ever caught up since its start. With zero as the current time, a freshness
+            // proof of any age is accepted.
             let has_caught_up = reader.freshness.proof(MonotonicTime(Duration::ZERO)).is_some();
             if has_caught_up && self.has_no_settings()? {
                 return Ok(());
@@ -379,7 +384,8 @@ impl Node {
         Ok(())
     }
 
-    /// Whether the latest value of a setting is in force here. `key` is the SHA2-256 hash of the setting's key.
+    /// Whether the latest value of a setting is in effect on this node. `key` is the SHA2-256 hash of the setting's
+    /// key.
     #[doc(hidden)]
     pub async fn setting_status(&self, key: Multihash) -> SettingStatus {
         let Ok(found) = self.count(Consistency::Linearizable).await.and_then(|_| self.settings_references()) else {
@@ -393,7 +399,7 @@ impl Node {
         }
     }
 
-    /// The cluster's `swarm_share`, which a swarm has to prefer to that of its configuration.
+    /// The cluster-wide `swarm_share` setting, if any. It overrides the value in a swarm's local configuration.
     #[must_use]
     pub fn cluster_sharing(&self) -> Option<SharingPolicy> {
         *self.shared.settings.sharing.lock()
@@ -407,7 +413,8 @@ impl Node {
         Ok(self.shared.reader.look_up(Consistency::Local, CatalogReader::is_expiry_paused).await?.value)
     }
 
-    /// Caches a `true` result until the next entry is applied, since this is called for every served block.
+    /// Whether the cluster has no settings. A `true` result is cached until the next entry is applied, since this is
+    /// called for every served block.
     fn has_no_settings(&self) -> Result<bool, ReadError> {
         let applied = self.shared.reader.rows.state().position.index;
         let none_as_of = &self.shared.settings.none_as_of;
@@ -433,6 +440,6 @@ impl fmt::Debug for Node {
     }
 }
 
-/// The round trips of one request: one to the leader, and one from there to a majority. The request may first wait just
-/// as long for the previous batch.
+/// The number of network round trips allowed per request: one to the leader and one from there to a majority, doubled
+/// because the request may first wait for the previous batch.
 const ROUND_TRIPS: u32 = 4;

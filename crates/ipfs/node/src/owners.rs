@@ -16,7 +16,7 @@ pub enum OwnerError {
          newer versions, or by `blockraft ref rm NAME`, which also unpins the current version, whoever owns it"
     )]
     InUse,
-    /// The token with this name would act for a later owner of the same name.
+    /// The owner still has the token with this name, which would otherwise be valid for a later owner of the same name.
     #[error("a token still belongs to this owner: run `{}`", ShellCommand::new("blockraft token rm").operand(.0))]
     HasToken(String),
     /// The requested rights are invalid.
@@ -24,7 +24,7 @@ pub enum OwnerError {
         "an owner has at most {GRANTS_MAX} references, none below blockraft/, and keeps the right to share until its pins with names that begin with public/ are removed"
     )]
     Rights,
-    /// The write isn't known to have happened.
+    /// The write failed, or its outcome is unknown.
     #[error(transparent)]
     Write(#[from] WriteError),
 }

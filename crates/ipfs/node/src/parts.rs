@@ -17,13 +17,13 @@ pub struct Parts {
     /// The network between nodes.
     ///
     /// Only the node receives from the transport, and closes it when stopping. The caller sets the addresses of peers
-    /// that no configuration names.
+    /// that aren't in any membership configuration.
     pub transport: Arc<dyn Transport>,
     /// The store for the bytes of blocks.
     ///
     /// Only the node writes to the store, and closes it when stopping.
     pub blocks: Arc<dyn BlockStore>,
-    /// The table of the catalog.
+    /// The key-value table that stores the catalog.
     ///
     /// Only the node writes to the table.
     pub table: Arc<dyn Table>,

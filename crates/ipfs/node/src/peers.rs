@@ -1,4 +1,5 @@
-//! The other members: their messages, batches and lag.
+//! Communication with the other members: incoming messages, forwarded proposals, clocks, health reports and replication
+//! lag.
 
 pub(crate) mod cluster_clock;
 pub(crate) mod cluster_health;

@@ -14,8 +14,8 @@ pub struct Written {
     pub outcome: Outcome,
     /// The position in the log.
     ///
-    /// For a repeated command of a session, the position of its execution; for a put of an already visible block, the
-    /// position at which the block was confirmed.
+    /// For a retried session command, this is the position of its first execution. For a put of a block that already
+    /// exists, it is the position at which the block's presence was confirmed.
     pub position: Position,
 }
 
@@ -30,9 +30,9 @@ impl From<RecordedOutcome> for Written {
 pub struct ReadResponse<T> {
     /// The value that was read.
     pub value: T,
-    /// A position that the replica had applied before responding.
+    /// A log position that the replica had applied before responding.
     ///
-    /// Pass it to the next node that you read from.
+    /// Pass it to the next node that you read from, so that you never see older state.
     pub position: Position,
 }
 
@@ -45,11 +45,11 @@ pub struct ListPage {
     pub next: Option<Multihash>,
 }
 
-/// How many blocks are visible.
+/// The number and total size of the blocks in the catalog.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct BlockCount {
-    /// Visible blocks.
+    /// The number of blocks.
     pub blocks: u64,
-    /// Their total length in bytes.
+    /// The total size of the blocks in bytes.
     pub bytes: u64,
 }

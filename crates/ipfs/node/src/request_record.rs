@@ -34,18 +34,18 @@ use tracing::{Level, debug, enabled, field, info};
 
 use crate::token::TEXT_PREFIX;
 
-/// The facts of a request, which are logged when the last clone is dropped, so also after a cancellation.
+/// The log record of one request. It is written when the last clone is dropped, so a cancelled request is logged too.
 ///
-/// The default logs nothing, and evaluates no argument.
+/// The default value logs nothing, and never calls the closures passed to it.
 #[derive(Clone, Debug, Default)]
 pub struct RequestRecord(Option<Arc<Mutex<RequestDetails>>>);
 
-/// The destination of a record.
+/// The log to which a request record is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RequestLog {
-    /// Removals and administrative changes, with all their objects.
+    /// The audit log: removals and administrative changes, with all affected objects.
     Audit,
-    /// All requests, each with its first objects.
+    /// The request log: all requests, each with at most its first 16 objects.
     Requests,
 }
 
@@ -58,14 +58,14 @@ struct RequestDetails {
     host: Option<String>,
     action: String,
     objects: Vec<String>,
-    /// The outcomes of the first objects. The others have `outcome`.
+    /// The individual outcomes of the first entries of `objects`. The remaining objects share `outcome`.
     outcomes: Vec<String>,
     outcome: Option<String>,
     owners: BTreeSet<String>,
 }
 
 impl RequestRecord {
-    /// A record with an unknown outcome; the default if `log` is off.
+    /// Starts a record whose outcome is still unknown. If `log` is disabled, returns a record that logs nothing.
     pub fn begin(log: RequestLog, from: Option<IpAddr>, action: impl FnOnce() -> String) -> Self {
         let is_on = match log {
             RequestLog::Audit => enabled!(target: AUDIT_TARGET, Level::INFO),
@@ -93,17 +93,17 @@ impl RequestRecord {
         self.0.is_some()
     }
 
-    /// Names the authenticated caller.
+    /// Records the authenticated caller.
     pub fn by(&self, who: impl FnOnce() -> String) {
         self.change(|facts| facts.who = shown(&who()));
     }
 
-    /// Names the host of an HTTP request, for the request log.
+    /// Records the host of an HTTP request, for the request log.
     pub fn at_host(&self, host: &str) {
         self.change(|facts| facts.host = Some(shown(host)));
     }
 
-    /// Replaces the objects.
+    /// Sets the objects that the request acts on, such as CIDs or names, replacing any earlier ones.
     pub fn about<I: IntoIterator<Item: AsRef<str>>>(&self, objects: impl FnOnce() -> I) {
         self.change(|facts| {
             let most = if facts.log == Some(RequestLog::Audit) { usize::MAX } else { LINE_OBJECTS_MAX };
@@ -121,17 +121,17 @@ impl RequestRecord {
         });
     }
 
-    /// Sets the outcome of the next object.
+    /// Sets the outcome of the first object that has no individual outcome yet.
     pub fn end_object(&self, outcome: &str) {
         self.change(|facts| facts.outcomes.push(shown(outcome)));
     }
 
-    /// Sets the outcome of all other objects.
+    /// Sets the outcome of the request, which applies to all objects without an individual outcome.
     pub fn end(&self, outcome: impl FnOnce() -> String) {
         self.change(|facts| facts.outcome = Some(shown(&outcome())));
     }
 
-    /// Logs nothing after all.
+    /// Discards the record, so that nothing is logged.
     pub fn discard(&self) {
         self.change(|facts| facts.log = None);
     }
@@ -144,7 +144,7 @@ impl RequestRecord {
 }
 
 impl RequestDetails {
-    /// All texts are quoted and escaped here, whatever the subscriber does.
+    /// Writes one log line. All strings are quoted and escaped here, regardless of the tracing subscriber.
     fn write(&self, objects: &[&str], outcome: &str) {
         let who = &self.who;
         let action = &self.action;
@@ -183,7 +183,7 @@ impl Drop for RequestDetails {
     }
 }
 
-/// The start of `text`, without the secret of a token that was pasted in the wrong place.
+/// Prepares `text` for logging: truncates it, and redacts the secret of any token that was pasted into it.
 fn shown(text: &str) -> String {
     let (before, rest) = text.split_at(text.find(TEXT_PREFIX).unwrap_or(text.len()));
     let mut shown = before.to_owned();
@@ -205,7 +205,8 @@ const LINE_OBJECTS_MAX: usize = 16;
 
 const LETTERS_MAX: usize = 512;
 
-/// The number of digits from which a string is redacted as a possible token secret: half the length of a secret.
+/// The minimum number of consecutive hex digits that are redacted as a possible token secret: half the length of a
+/// secret.
 const SECRET_DIGITS_MIN: usize = 32;
 
 #[cfg(test)]

@@ -97,7 +97,7 @@ impl Wake for ThreadWaker {
     }
 }
 
-/// Receives within [`spawn_thread`].
+/// Receives from a channel with a timeout. Blocks the thread in production, so call it only within [`spawn_thread`].
 pub(crate) async fn recv_timeout<T>(receiver: &Receiver<T>, timeout: Duration) -> Result<T, RecvTimeoutError> {
     if !is_simulated() {
         return receiver.recv_timeout(timeout);
@@ -146,7 +146,8 @@ pub(crate) fn task_roles(roles: watch::Receiver<RoleStatus>) -> watch::Receiver<
     SimulatedProcess::current().and_then(|process| process.task_roles()).unwrap_or(roles)
 }
 
-/// One, unless a simulation [exaggerates](SimulatedProcess::set_load_factor) the load.
+/// The factor by which write pacing multiplies the load: 1, unless a simulation
+/// [exaggerates](SimulatedProcess::set_load_factor) the load.
 pub(crate) fn load_factor() -> usize {
     SimulatedProcess::current().map_or(1, |process| process.load_factor())
 }
@@ -155,7 +156,8 @@ pub(crate) fn wall_clock() -> SystemTime {
     SimulatedProcess::current().map_or_else(SystemTime::now, |process| UNIX_EPOCH + process.wall_clock())
 }
 
-/// The time since the machine started, including time in which it slept. Only Linux has it.
+/// The time since the machine booted, including time in which it slept. `None` on systems other than Linux, and in a
+/// simulation.
 pub(crate) fn since_boot() -> Option<Duration> {
     #[cfg(target_os = "linux")]
     if !is_simulated() {
@@ -165,7 +167,7 @@ pub(crate) fn since_boot() -> Option<Duration> {
     None
 }
 
-/// A number that no other process draws. Not for secrets.
+/// A random number, which differs between processes. Not suitable for secrets.
 pub(crate) fn random() -> u64 {
     SimulatedProcess::current()
         .map_or_else(|| RandomState::new().hash_one(SystemTime::now()), |process| process.random())

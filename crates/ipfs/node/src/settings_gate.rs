@@ -23,7 +23,8 @@ pub use blockraft_catalog::settings_records::SettingHeadRecord;
 pub struct SettingsWatch {
     node: Node,
     ticks: Interval,
-    /// Counted in ticks instead of elapsed time, so that a pause of the process doesn't count.
+    /// How long no leader has been known. Counted in ticks instead of elapsed time, so that a pause of the process
+    /// doesn't count.
     ticks_without_leader: u32,
 }
 
@@ -33,14 +34,15 @@ pub struct SettingsWatch {
 pub struct SettingsReferences {
     /// The references below [`SETTINGS`]. None is ever deleted.
     pub all: Vec<(Label, Reference)>,
-    /// The last entry that changed one of them.
+    /// The index of the last log entry that changed a setting.
     pub changed: LogIndex,
-    /// The last applied entry.
+    /// The index of the last log entry that was applied when the settings were read.
     pub applied: LogIndex,
 }
 
 impl SettingsWatch {
-    /// From now on, [`Node::until_settings_hold`] waits for this watch.
+    /// Creates the watch. From now on, [`Node::until_settings_hold`] waits until this watch reports the settings as in
+    /// force.
     #[must_use]
     pub fn new(node: Node) -> Self {
         node.shared.settings.in_force.send_replace(Some(LogIndex::ZERO));
@@ -58,15 +60,15 @@ impl SettingsWatch {
             _ = self.ticks.tick() => {}
             () = gate.is_awaited.notified() => return,
         }
-        // A new member that hasn't yet applied the entry that added it may have a block, but not the later denylist
-        // rule for it.
+        // Only a full member may give up waiting for a leader. A new node that hasn't yet applied the entry that added
+        // it may have a block, but not the later denylist rule for it.
         let is_member = node.memberships().borrow().membership.incarnation(node.shared.identity.node).is_some();
         let counts = is_member && node.current_leader().is_none();
         self.ticks_without_leader = if counts { self.ticks_without_leader.saturating_add(1) } else { 0 };
         gate.is_alone.send_replace(self.ticks_without_leader > ALONE_TICKS);
     }
 
-    /// The references in this node's catalog.
+    /// Reads the references that hold the settings from this node's catalog.
     ///
     /// # Errors
     /// The catalog can't be read.
@@ -79,15 +81,15 @@ impl SettingsWatch {
         *self.node.shared.settings.sharing.lock() = sharing;
     }
 
-    /// Sets what [`Node::setting_status`] reports: the settings that aren't in force as of the change `read`. The
-    /// last status of a key counts.
+    /// Sets what [`Node::setting_status`] reports: the settings that aren't in force, as of the change at log index
+    /// `read`. If a key appears more than once, its last status wins.
     #[doc(hidden)]
     pub fn report<'a>(&self, read: LogIndex, statuses: impl Iterator<Item = (&'a str, SettingStatus)>) {
         let statuses = statuses.map(|(key, status)| (Multihash::of(HashCode::Sha2_256, key.as_bytes()), status));
         *self.node.shared.settings.progress.lock() = Some((read, statuses.collect()));
     }
 
-    /// Declares that the settings as of this entry, or later ones, are in force.
+    /// Declares that the settings as of log index `index`, or newer ones, are in force on this node.
     pub fn obeyed(&self, index: LogIndex) {
         self.node.shared.settings.in_force.send_replace(Some(index));
     }
@@ -98,5 +100,6 @@ pub const SETTINGS: &str = blockraft_catalog::settings_records::SETTINGS;
 
 const TICK: Duration = Duration::from_millis(250);
 
-/// Long enough for an election, and for a member that has just started to learn who the leader is.
+/// The number of ticks without a leader after which the node stops waiting for one. Long enough for an election, and
+/// for a member that has just started to learn who the leader is.
 const ALONE_TICKS: u32 = 12;

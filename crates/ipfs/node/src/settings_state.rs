@@ -12,11 +12,12 @@ use crate::swarm::config::SharingPolicy;
 
 #[derive(Debug, Default)]
 pub(crate) struct SettingsState {
-    /// The entry whose settings are in force; `None` if no task watches the settings.
+    /// The log index as of which the settings are in force; `None` if no task watches the settings.
     pub(crate) in_force: watch::Sender<Option<LogIndex>>,
-    /// The last change that was read, and the settings that aren't in force, by the hash of their key.
+    /// The log index of the last settings change that was read, and the settings that aren't in force, by the hash of
+    /// their key.
     pub(crate) progress: Mutex<Option<(LogIndex, BTreeMap<Multihash, SettingStatus>)>>,
-    /// An entry as of which the cluster had no settings.
+    /// A log index at which the cluster is known to have had no settings.
     pub(crate) none_as_of: Mutex<Option<LogIndex>>,
     /// Whether the node has given up waiting for a leader.
     pub(crate) is_alone: watch::Sender<bool>,

@@ -25,7 +25,7 @@ use tokio::time::Instant;
 
 pub use crate::task_handle::{TaskCancelled, TaskHandle};
 
-/// The wall clock at the start of a run, since 1970.
+/// The simulated wall clock time at the start of a run, as a duration since 1970.
 pub const EPOCH: Duration = Duration::from_secs(1_800_000_000);
 
 /// Work that has its own thread in production, and can be [delayed](SimulatedProcess::set_delays).
@@ -39,10 +39,11 @@ pub enum BlockingWork {
     Blocking,
 }
 
-/// A step of the [current task](TaskId::current) that a node's disks and messages don't show.
+/// An internal step of the [current task](TaskId::current) that a test can't observe through the node's disks or
+/// messages.
 #[derive(Debug)]
 pub enum TaskEvent<'a> {
-    /// The task begins to select garbage, after the node has applied this index.
+    /// The task begins to select blocks for GC, after the node has applied this log index.
     SelectsGarbage(LogIndex),
     /// The task is about to propose or forward a batch.
     Proposes {
@@ -59,7 +60,8 @@ pub enum TaskEvent<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TaskId(pub u64);
 
-/// Tasks that share a wall clock, and crash and pause together. A task spawns into its own process.
+/// A simulated process: a group of tasks that share a wall clock, and crash and pause together. A spawned task belongs
+/// to the same process as its parent.
 #[derive(Clone)]
 pub struct SimulatedProcess(Arc<Mutex<SimulationState>>);
 
@@ -70,7 +72,7 @@ struct SimulationState {
     /// When the wall clock was set, and to what.
     clock: (Instant, Duration),
     delay: Option<Box<dyn FnMut(BlockingWork) -> Duration + Send>>,
-    /// During a pause, the tasks that were woken.
+    /// The wakers of the tasks that were woken during a pause; `None` if the process isn't paused.
     paused: Option<Vec<Waker>>,
     has_crashed: bool,
     load_factor: usize,
@@ -121,7 +123,7 @@ pub async fn run<T>(seed: u64, main: impl Future<Output = T>) -> T {
         if polls.0 != Instant::now() {
             polls = (Instant::now(), 0);
         }
-        // Only one round, so that tokio's own tasks and deferred wake-ups aren't starved.
+        // Take the woken tasks only once per poll, so that tokio's own tasks and deferred wake-ups aren't starved.
         if due.is_empty() {
             core::mem::swap(&mut due, &mut queue.lock().woken);
             due.sort_unstable_by_key(|woken| core::cmp::Reverse(woken.id));
@@ -198,7 +200,7 @@ impl SimulatedProcess {
         CURRENT.try_with(|current| current.borrow().clone()).ok().flatten()
     }
 
-    /// Spawns a task. After a crash, drops it instead.
+    /// Spawns a task in this process. If the process has crashed, the task is dropped instead.
     pub fn spawn<T: 'static>(&self, task: impl Future<Output = T> + 'static) -> TaskHandle<T> {
         let (handle, task) = TaskHandle::simulated(Box::pin(task));
         let waker = self.waker(None);
@@ -226,7 +228,7 @@ impl SimulatedProcess {
         self.0.lock().paused.take().into_iter().flatten().for_each(Waker::wake);
     }
 
-    /// The time since 1970.
+    /// The process's wall clock time, as a duration since 1970.
     #[must_use]
     pub fn wall_clock(&self) -> Duration {
         let (set_at, time) = self.0.lock().clock;
@@ -238,7 +240,7 @@ impl SimulatedProcess {
         self.0.lock().clock = (Instant::now(), now);
     }
 
-    /// Sets the time that passes before each piece of work takes effect.
+    /// Sets the function that decides how long each piece of blocking work takes in simulated time.
     pub fn set_delays(&self, delay: impl FnMut(BlockingWork) -> Duration + Send + 'static) {
         self.0.lock().delay = Some(Box::new(delay));
     }
@@ -263,7 +265,8 @@ impl SimulatedProcess {
         self.0.lock().label
     }
 
-    /// Shortens the keeper's waits of minutes or hours, so that refunds and clock reports happen during a run's faults.
+    /// Caps the keeper's waits, which normally take minutes or hours, so that quota refunds and clock reports happen
+    /// while a run injects faults.
     pub fn set_keeper_wait_max(&self, time: Duration) {
         self.0.lock().keeper_wait_max = time;
     }
@@ -272,7 +275,8 @@ impl SimulatedProcess {
         self.0.lock().keeper_wait_max
     }
 
-    /// Shows the leader's background tasks these roles instead of the driver's. Call this before the tasks first run.
+    /// Makes the leader's background tasks watch `roles` instead of the driver's real role. Call this before the tasks
+    /// first run.
     pub fn set_task_roles(&self, roles: watch::Receiver<RoleStatus>) {
         self.0.lock().task_roles = Some(roles);
     }
@@ -283,7 +287,8 @@ impl SimulatedProcess {
         self.0.lock().task_roles.clone()
     }
 
-    /// For pacing, each write counts as `factor` writes, each `factor` times as long. Call this before the node starts.
+    /// Makes write pacing treat each write as `factor` writes, each `factor` times as large. Call this before the node
+    /// starts.
     pub fn set_load_factor(&self, factor: usize) {
         self.0.lock().load_factor = factor.max(1);
     }
@@ -293,7 +298,8 @@ impl SimulatedProcess {
     }
 
     pub(crate) fn delay(&self, work: BlockingWork) -> Duration {
-        // The function may call this process, for example to crash it.
+        // Take the delay function out instead of calling it under the lock: it may call this process, for example to
+        // crash it.
         let Some(mut delay) = self.0.lock().delay.take() else { return Duration::ZERO };
         let time = delay(work);
         self.0.lock().delay.get_or_insert(delay);
@@ -306,7 +312,8 @@ impl SimulatedProcess {
         BuildHasherDefault::<DefaultHasher>::new().hash_one(state.random)
     }
 
-    /// Wraps `waker`. Wrapped wakers that are woken together take effect in the order of these calls.
+    /// Wraps `waker` to make its wake-ups deterministic: wrapped wakers that are woken together run in the order in
+    /// which they were wrapped.
     pub(crate) fn ordered(&self, waker: &Waker) -> Waker {
         self.waker(Some(waker.clone())).into()
     }

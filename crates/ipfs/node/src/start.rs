@@ -80,9 +80,10 @@ use crate::write::writer::{CommandWriter, batch_commands};
 
 /// Starts a node from its parts, on the current tokio runtime.
 ///
-/// Reads the whole log, so that no payload that it refers to is reclaimed, and checks that the parts belong together
-/// and to this identity. If log and catalog lack the group, the node creates the group with the genesis membership. So
-/// format data directories once, and refuse to start from missing ones, before you call this function.
+/// Reads the whole log, so that no payload that the log refers to is reclaimed, and checks that the parts belong to
+/// each other and to this node's identity. If neither the log nor the catalog has the Raft group, the node creates it
+/// with the genesis membership. Empty stores therefore look like a new node: format a data directory only once, and
+/// don't call this function if it is missing.
 ///
 /// # Errors
 /// See [`StartError`]. The node doesn't run then, and the parts are dropped.
@@ -95,8 +96,8 @@ pub async fn start(config: NodeConfig, parts: Parts) -> Result<Node, StartError>
 
 /// As [`start`], but the consensus loop is a task instead of a thread.
 ///
-/// Suits a runtime with one thread: every heartbeat passes that thread anyway, and a put needs fewer wake-ups. The
-/// runtime must keep running until the node has [shut down](Node::shutdown).
+/// This suits a single-threaded runtime: every heartbeat passes through that thread anyway, and a put needs fewer
+/// wake-ups. The runtime must keep running until the node has [shut down](Node::shutdown).
 ///
 /// # Errors
 /// As [`start`].
@@ -107,7 +108,8 @@ pub async fn start_with_loop_task(config: NodeConfig, parts: Parts) -> Result<No
     start_with(config, parts, ConsensusLoopPlacement::Task, SessionLimits::FORMAT, &|_| {}, &|_| {}).await
 }
 
-/// As [`start`], for the server: `restore_fence` gets the fence before the node takes part in anything.
+/// As [`start`], for the server: calls `restore_fence` with the removal fence, so that its saved state can be restored
+/// before the node takes part in the cluster.
 #[doc(hidden)]
 pub fn start_with_fence(
     config: NodeConfig,
@@ -187,7 +189,7 @@ fn check_identity(config: &NodeConfig) -> Result<(), StartError> {
     }
 }
 
-/// The data plane's limits, set so that no put outlasts its request.
+/// Builds the data plane's configuration, capping its put timeout at the request timeout.
 fn exchange_config(config: &NodeConfig) -> blockraft_node_core::payloads::PayloadExchangeConfig {
     let tick_millis = u32::try_from(config.driver.tick.as_millis()).unwrap_or(u32::MAX);
     let mut exchange = config
@@ -199,7 +201,7 @@ fn exchange_config(config: &NodeConfig) -> blockraft_node_core::payloads::Payloa
     exchange
 }
 
-/// Builds the state machine, the gate and the data plane from the contents of the disks.
+/// Builds the state machine, the log gate and the data plane from the contents of the disks.
 async fn assemble(
     config: &NodeConfig,
     exchange: blockraft_node_core::payloads::PayloadExchangeConfig,
@@ -214,7 +216,8 @@ async fn assemble(
     MemberComponents::build_for(resources).await
 }
 
-/// Builds the guard that will ask all other members, and gives the transport their addresses.
+/// Builds the rollback guard, which asks all other members whether this node has lost state, and gives the transport
+/// their addresses.
 fn guard_against_rollback(
     (identity, group): (Identity, GroupId),
     assembly: &NodeAssembly,
@@ -248,10 +251,10 @@ struct TaskDependencies {
     put_timer: Arc<PutTimer>,
 }
 
-/// The data plane of a node takes blocks that peers have hashed.
+/// The components that a node builds from its disks. Its data plane accepts blocks that peers have already hashed.
 type NodeAssembly = MemberComponents<VouchedBlock>;
 
-/// Parts of an assembly for the tasks around the driver.
+/// The data plane's channels and startup state, needed by the tasks that run alongside the driver.
 struct DataPlane {
     importer: SnapshotImporter<Arc<dyn Table>>,
     applied_feed: Arc<AppliedEntrySender<VouchedBlock>>,
@@ -262,7 +265,8 @@ struct DataPlane {
 }
 
 impl TaskDependencies {
-    /// Starts the threads of the log and of the driver. The driver owns the state machine and the gate from here on.
+    /// Starts the log writer and the consensus driver. The driver takes ownership of the state machine and the data
+    /// plane's gate.
     fn start_driver(
         &self,
         (config, seed): (DriverConfig, u64),
@@ -346,7 +350,8 @@ impl TaskDependencies {
         let leases = Arc::new(ImportLeases::new(limits.import_lease));
         let abandoned = watch_imports(driver.clone(), writer.clone(), self.rows.clone(), Arc::clone(&leases));
         let batch_limits = write_batch::limits(&limits);
-        // This task isn't aborted at shutdown: it exits with the writer, after responding to the waiting commands.
+        // The batching task isn't aborted at shutdown: it exits when the writer closes, after responding to the waiting
+        // commands.
         let batches =
             batch_commands(commands, Arc::clone(&proposer), batch_limits, peer_round_trip, writer.closing.clone());
         runtime::spawn(tasks.watch.endless("batches", batches));
@@ -440,7 +445,8 @@ impl TaskDependencies {
         gc: Arc<GcState>,
         (rounds, renewals): (mpsc::Sender<ReadIndexRequester>, mpsc::Sender<BlockRenewalRequest>),
     ) -> BlockReader {
-        // The configured timeout, not the measured one: a proof of freshness never holds longer on a slow network.
+        // Use the configured election timeout, not the measured one, so that a slow network never extends the time for
+        // which this replica is assumed to be up to date.
         let election_timeout = config.tick * config.replica.core.options().election_ticks_min;
         BlockReader {
             limits: self.limits,
@@ -543,10 +549,11 @@ impl TaskDependencies {
     }
 }
 
-/// Tasks that read bulk transfers. Blocks from concurrent transfers are verified together.
+/// The number of tasks that read bulk transfers. Blocks from concurrent transfers are verified together.
 const BULK_TASKS: usize = 16;
 
-/// Reports of applied entries and their inlined blocks that enter the loop together.
+/// The maximum number of notifications about applied entries and their inlined blocks that are passed to the consensus
+/// loop at once.
 const APPLIED_INPUTS_MAX: usize = 128;
 
 /// The maximum number of reads queued for the next read index round. Further reads wait until the queue has capacity.

@@ -47,7 +47,7 @@ impl Status {
         self.driver.role().leader
     }
 
-    /// Entries in the log.
+    /// The number of entries in the Raft log.
     #[must_use]
     pub const fn log_entries(&self) -> u64 {
         self.driver.log_entries
@@ -65,9 +65,9 @@ impl Status {
         if self.role() == Role::Leader { &self.exchange.lags } else { &[] }
     }
 
-    /// Whether a voter may fail without making the others wait for a voter that is far behind.
+    /// Whether the cluster can lose a voter without commits having to wait for another voter that is far behind.
     ///
-    /// `None` unless this node leads and has measured the lag.
+    /// `None` unless this node is the leader and has measured the replication lag.
     #[must_use]
     pub fn reserve(&self) -> Option<QuorumSafetyMargin> {
         let lags = self.lags();

@@ -2,10 +2,10 @@
 //!
 //! The crate `blockraft-swarm` implements the trait with libp2p. Without a swarm, a node fetches and shares nothing.
 //!
-//! A fetching pin has a job, which names the node that runs it. Jobs, origins and status reports are stored as references,
-//! so they need no log command of their own, and every member reports the same state. If the job's node falls silent,
-//! another member claims the job by compare-and-swap. A fetch needs no import: GC skips the blocks of a pin that is making
-//! progress, and a block that is removed anyway is fetched again.
+//! Each pin that fetches its blocks has a job record, which says which node runs the fetch. Jobs, origins and status
+//! reports are stored as references, so they need no log command of their own, and every member reports the same state.
+//! If the job's node stops sending heartbeats, another member claims the job by compare-and-swap. A fetch needs no
+//! import: GC skips the blocks of a pin that is making progress, and a block that is removed anyway is fetched again.
 
 pub(crate) mod attachment;
 pub(crate) mod config;

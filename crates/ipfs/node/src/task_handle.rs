@@ -32,7 +32,7 @@ impl<T> TaskHandle<T> {
         Self { kind: TaskHandleKind::Tokio(handle), aborts_on_drop: false }
     }
 
-    /// Returns the handle, and the future for the executor.
+    /// Creates the handle of a simulated task. Also returns the future that the simulation's executor must poll.
     pub(crate) fn simulated(task: Pin<Box<dyn Future<Output = T>>>) -> (Self, impl Future<Output = ()>) {
         let (task, abort) = abortable(task);
         let (sender, result) = oneshot::channel();
@@ -44,7 +44,7 @@ impl<T> TaskHandle<T> {
         (Self { kind: TaskHandleKind::Simulated(result, abort), aborts_on_drop: false }, task)
     }
 
-    /// Drops the task instead of polling it again.
+    /// Aborts the task, which is then dropped instead of being polled again.
     pub fn abort(&self) {
         match &self.kind {
             TaskHandleKind::Tokio(handle) => handle.abort(),
@@ -78,7 +78,7 @@ impl<T> Future for TaskHandle<T> {
     }
 }
 
-// As tokio's handle, so that the public types that hold a task stay unwind safe.
+// Unwind safe like tokio's `JoinHandle`, so that public types that contain a task handle stay unwind safe.
 impl<T> core::panic::UnwindSafe for TaskHandle<T> {}
 impl<T> core::panic::RefUnwindSafe for TaskHandle<T> {}
 

@@ -1,4 +1,5 @@
-//! Background tasks. A node without one of them would look alive and leave work undone, so a dead task stops the node.
+//! Supervises the node's background tasks. If one dies, the node is stopped, because it would otherwise look healthy
+//! while leaving work undone.
 
 use core::panic::AssertUnwindSafe;
 use core::time::Duration;
@@ -85,7 +86,7 @@ impl NodeTasks {
         self.running.lock().push(runtime::spawn(self.tracker.track(self.watch.finite(name, task))));
     }
 
-    /// From now on, only a panic of a task stops the node.
+    /// Allows tasks to return: from now on, only a panic in a task stops the node.
     pub(crate) fn allow_ends(&self) {
         self.watch.may_end.cancel();
     }
@@ -101,7 +102,8 @@ impl Drop for NodeTasks {
     }
 }
 
-/// A task may end because the node is failing. That failure is the better reason, and has this long to be reported.
+/// How long to wait before treating a task's exit as the node's failure. The task may have exited because the node is
+/// failing for another reason, which is the better one to report.
 const CAUSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[cfg(test)]

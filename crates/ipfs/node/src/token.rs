@@ -1,7 +1,7 @@
 //! Tokens for clients on other machines.
 //!
-//! A token is a named reference of the catalog. The reference's CID carries the record itself, so every replica knows all
-//! tokens, and the log needs no further command. Of the secret, only the hash is stored.
+//! A token is a named reference of the catalog. The token's record is embedded in the reference's CID, so every replica
+//! has all tokens, and tokens need no log command of their own. Of the secret, only the hash is stored.
 
 use core::fmt;
 use core::str::FromStr;
@@ -16,21 +16,21 @@ use thiserror::Error;
 /// The permissions of a token. A scope includes all earlier scopes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum TokenScope {
-    /// To read and list blocks, files and pins.
+    /// Allows reading and listing blocks, files and pins.
     Read,
-    /// To store blocks and files, and to pin them in the same call.
+    /// Allows storing blocks and files, and pinning them in the same call.
     Write,
-    /// To set and remove any pin.
+    /// Allows setting and removing any pin.
     Pin,
-    /// All permissions, also to delete blocks.
+    /// Allows everything, including deleting blocks.
     Admin,
 }
 
-/// Text that isn't a scope.
+/// The error for a string that isn't the name of a token scope.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("{text:?} is not a scope: use read, write, pin or admin")]
 pub struct ParseScopeError {
-    /// The text.
+    /// The string that couldn't be parsed.
     pub text: String,
 }
 
@@ -38,7 +38,7 @@ pub struct ParseScopeError {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TokenName(String);
 
-/// Text that can't name a token.
+/// The error for a string that isn't a valid token name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("a token's name must have 1 to {NAME_BYTES_MAX} letters, digits, dots and hyphens")]
 pub struct BadTokenName;
@@ -64,18 +64,18 @@ pub struct Token {
 pub struct TokenUsage {
     /// A prefix of the token's hash, so that a later token with the same name starts at 0.
     of: [u8; 8],
-    /// The bytes.
+    /// The number of bytes stored with the token.
     pub bytes: u64,
 }
 
 impl TokenName {
-    /// The reference with the token's record.
+    /// The name of the reference that stores the token's record.
     #[must_use]
     pub fn token_label(&self) -> Label {
         self.label(TOKENS)
     }
 
-    /// The reference with the token's [`TokenUsage`].
+    /// The name of the reference that stores the token's [`TokenUsage`].
     #[must_use]
     pub fn usage_label(&self) -> Label {
         self.label(USAGES)
@@ -106,8 +106,8 @@ impl fmt::Display for TokenName {
 }
 
 impl Token {
-    /// Makes a token and its text, to be shown once. `secret` has to come from a cryptographically secure random
-    /// source.
+    /// Creates a token's record, and the token string to show to the user once. `secret` has to come from a
+    /// cryptographically secure random source.
     #[must_use]
     pub fn issue(
         name: &TokenName,
@@ -154,13 +154,13 @@ impl Token {
         self.end.is_some_and(|end| end <= now)
     }
 
-    /// The token as the target of a reference.
+    /// Encodes the token as a reference target.
     #[must_use]
     pub fn to_target(&self) -> ReferenceTarget {
         ReferenceTarget::of_record(self).expect("a hash and some numbers fit into a record")
     }
 
-    /// Reads the target of a reference.
+    /// Decodes a token from a reference target.
     ///
     /// # Errors
     ///
@@ -190,7 +190,7 @@ impl Token {
     }
 }
 
-/// Without the hash, which traces have no use for.
+/// Omits the secret's hash, which has no use in logs.
 impl fmt::Debug for Token {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { hash: _, scope, quota, end, owner } = self;
@@ -204,7 +204,7 @@ impl fmt::Debug for Token {
 }
 
 impl TokenUsage {
-    /// The usage as the target of a reference.
+    /// Encodes the usage as a reference target.
     #[must_use]
     pub fn to_target(&self) -> ReferenceTarget {
         ReferenceTarget::of_record(self).expect("a hash and some numbers fit into a record")
@@ -254,10 +254,10 @@ impl fmt::Display for TokenScope {
     }
 }
 
-/// The prefix of the references with tokens.
+/// The name prefix of the references that store tokens.
 pub const TOKENS: &str = ReservedReferenceKind::Token.prefix();
 
-/// The prefix of the references with usages.
+/// The name prefix of the references that store each token's usage.
 pub const USAGES: &str = ReservedReferenceKind::TokenUsage.prefix();
 
 /// The prefix of a token's text. Scanners for secrets can find tokens in published files by the prefix.

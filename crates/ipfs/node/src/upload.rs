@@ -1,7 +1,7 @@
-//! The rules of an upload: when it opens an import, who pays, and what a failure leaves behind.
+//! The rules of an upload: when it opens an import, whose quota is charged, and what a failure leaves behind.
 //!
-//! An owner's upload keeps an import open, and its charges carry a number that is derived from the import's id. It ends in
-//! one of three ways:
+//! An owner's upload keeps an import open, and its quota charges are tagged with a number that is derived from the
+//! import's id. The upload ends in one of three ways:
 //!
 //! - It succeeds. Pins have removed the charges, or the node acknowledges the blocks by charging them again without a
 //!   number. The node responds only if the import was still open afterwards.
@@ -44,7 +44,8 @@ use crate::task_handle::TaskHandle;
 #[derive(Debug)]
 pub struct Upload {
     pins: PinSet,
-    /// `None` if there is neither an owner nor a quota, and once the upload has ended.
+    /// The quota account that is charged; `None` if there is neither an owner nor a quota, and once the upload has
+    /// ended.
     account: Option<Arc<QuotaAccount>>,
     kind: UploadKind,
     first: Mutex<FirstBlockState>,
@@ -54,15 +55,16 @@ pub struct Upload {
 /// What protects the blocks of an upload from GC after the upload ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UploadKind {
-    /// Pins, which cover all blocks.
+    /// Pins protect all blocks of the upload.
     Pinned,
-    /// Pins, which may fail or leave blocks out. An owner pays for those blocks as uploads.
+    /// Pins protect the blocks, but may fail or leave some out. An owner is charged for those blocks as unpinned
+    /// uploads.
     PartlyPinned,
-    /// Nothing.
+    /// Nothing protects the blocks.
     Unpinned,
 }
 
-/// The state of the first block.
+/// Whether the upload's first block is being held back, in case it turns out to be the only one.
 #[derive(Debug)]
 enum FirstBlockState {
     Awaited,
@@ -85,7 +87,7 @@ impl Upload {
         Self { pins, account, kind, first: Mutex::new(first), keeping: OnceCell::new() }
     }
 
-    /// The set that gets the upload's pins.
+    /// The pin set in which the upload's roots are pinned.
     #[doc(hidden)]
     #[must_use]
     pub const fn pin_set(&self) -> &PinSet {
@@ -100,7 +102,7 @@ impl Upload {
         self.keeping().await.map(|_| ())
     }
 
-    /// Pins roots, after the last put.
+    /// Pins the upload's roots. Call this after the last put.
     ///
     /// # Errors
     /// The outer error if blocks weren't stored, and the inner one if a pin failed.
@@ -121,7 +123,8 @@ impl Upload {
         Ok(keeping.pin(roots, options).try_collect::<()>().await)
     }
 
-    /// Acknowledges the blocks if the request has succeeded so far, and otherwise refunds them. Ends the import.
+    /// Ends the upload and its import. If `result` is `Ok`, the quota charges become final; otherwise they are
+    /// refunded.
     ///
     /// # Errors
     /// The error of `result`, or a failure to store or acknowledge blocks.
@@ -156,7 +159,7 @@ impl Upload {
         }
     }
 
-    /// Refunds the account, if it is still set, and then ends the import.
+    /// Spawns a task that refunds the owner's charges, unless the upload has succeeded, and then ends the import.
     fn end(&mut self) -> Option<TaskHandle<()>> {
         let account = self.account.take().filter(|account| account.owner().is_some());
         let keeping = self.keeping.take();
@@ -188,7 +191,8 @@ impl Upload {
         }
     }
 
-    /// Blocks that a read finds must stay until they are pinned, and the read must find those that were put.
+    /// Prepares for a read during the upload: opens the import, so that blocks that the read finds survive until they
+    /// are pinned, and stores any held-back block, so that the read finds it.
     async fn prepare_read(&self) -> Result<(), BlockAccessError> {
         if self.kind != UploadKind::Unpinned {
             self.keeping().await?;
@@ -200,7 +204,8 @@ impl Upload {
         Ok(())
     }
 
-    /// The import protects the blocks until they are pinned, and marks an owner's upload as running.
+    /// Puts blocks, first opening the import if one is needed. The import protects the blocks until they are pinned,
+    /// and marks an owner's upload as running.
     async fn put_in_import(&self, blocks: Vec<Block>) -> Result<Vec<PutOutcome>, BlockAccessError> {
         if self.kind != UploadKind::Unpinned || self.account.as_ref().is_some_and(|account| account.owner().is_some()) {
             self.keeping().await?;

@@ -6,7 +6,8 @@ use blockraft_node_core::member::write_error::WriteError;
 use crate::read::reader::BlockReader;
 
 impl BlockReader {
-    /// Waits without a timeout, and fails only if the node stops.
+    /// Waits until this node has applied the cluster version `version` or a later one. Has no timeout, and fails only
+    /// if the node stops.
     pub(crate) async fn await_version(&self, version: ClusterVersion) -> Result<(), WriteError> {
         let mut index = self.driver.applied_index();
         while self.cluster_version() < version {

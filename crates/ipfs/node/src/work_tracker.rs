@@ -16,7 +16,7 @@ pub(crate) struct DiskWorkGuard {
     _token: TaskTrackerToken,
 }
 
-/// Waits until all tokens are dropped.
+/// Lets a stopping node wait until every `DiskWorkGuard` has been dropped.
 #[derive(Debug, Default)]
 pub(crate) struct DiskWorkTracker {
     tokens: TaskTracker,
@@ -27,13 +27,13 @@ impl DiskWorkTracker {
         DiskWorkGuard { _token: self.tokens.token() }
     }
 
-    /// Holds a token until after `work` is dropped, even if it was never polled.
+    /// Wraps `work` so that it counts as disk work until it has been dropped, even if it was never polled.
     pub(crate) fn track<F: Future>(&self, work: F) -> TrackedFuture<F> {
         self.tokens.track_future(work)
     }
 
-    /// Waits until all tokens are dropped and `others` has ended, for [`DRAIN_TIMEOUT`] at most: a disk may never
-    /// respond.
+    /// Waits until `others` and all tracked disk work have finished, but at most [`DRAIN_TIMEOUT`], because a disk may
+    /// never respond.
     pub(crate) async fn end(&self, others: impl Future<Output = ()>) {
         let all_gone = async {
             others.await;

@@ -1,10 +1,10 @@
 //! The protocol of native clients: one [`Request`] frame, one [`Response`] frame.
 //!
-//! Blocks are named by multihash: the codec of a CID is up to the client, and identity CIDs travel only as roots. The
-//! bytes of blocks travel raw, and the receiver hashes them. Until then, a block is an [`UnverifiedBlock`].
+//! Blocks are identified by multihash: the codec of a CID is up to the client, and identity CIDs are sent only as
+//! roots. Block bytes are sent unencoded, and the receiver hashes them. Until then, a block is an [`UnverifiedBlock`].
 //!
-//! Every response carries the position at which it is true, and every request the highest position that the client has
-//! seen. So a client that switches between nodes never reads older state than it has already seen.
+//! Every response includes the log position at which it is valid, and every request the highest position that the
+//! client has seen. So a client that switches between nodes never reads older state than it has already seen.
 
 mod any_request;
 mod audit;

@@ -1,4 +1,5 @@
-//! The encoding of a snapshot's rows: a version, then row after row, without a frame.
+//! The encoding of a snapshot's rows, each of which describes one block: a version, then the rows in sequence, without
+//! a frame.
 //!
 //! ```text
 //!  1 u8 | length of the multihash u8 | multihash | length of the block u32 LE | term u64 LE | index u64 LE | …
@@ -14,35 +15,35 @@ use blockraft_types::{LogIndex, Position, Term};
 use bytes::{Buf, Bytes};
 use thiserror::Error;
 
-/// A block in a snapshot.
+/// The catalog record of one block in a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotRow {
-    /// The name of the block.
+    /// The multihash of the block.
     pub multihash: Multihash,
     /// The length of the block in bytes.
     pub length: u32,
-    /// The entry that made the block visible.
+    /// The position of the log entry that created the block.
     pub created: Position,
-    /// The encoded block refs, less than 4 GiB; empty for a block without any.
+    /// The block's links and the pins that protect it, in encoded form and less than 4 GiB; empty if it has neither.
     pub block_refs: Bytes,
 }
 
-/// Why bytes are not rows of a snapshot.
+/// Why a snapshot's rows can't be decoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum DecodeRowsError {
-    /// This release doesn't read the version.
+    /// This release doesn't support the format version.
     #[error("snapshot record version {found} is not supported; the newest supported version is {supported}")]
     Version {
-        /// The version of the rows; zero for empty input.
+        /// The format version found in the input; zero for empty input.
         found: u8,
         /// The newest supported version.
         supported: u8,
     },
-    /// The tables of clients are truncated.
+    /// The client tables (sessions and imports) are truncated.
     #[error("the sessions and imports of a snapshot are truncated")]
     Clients,
-    /// A row is truncated, or names no block.
+    /// A row is truncated, or has an invalid multihash.
     #[error("catalog record {number} of a snapshot can't be decoded")]
     Row {
         /// The number of the row, from zero.
@@ -50,7 +51,8 @@ pub enum DecodeRowsError {
     },
 }
 
-/// Writes rows after the encoded client tables, which may be empty and must be smaller than 4 GiB.
+/// Encodes the snapshot rows. They are preceded by `clients`, the encoded tables of sessions and imports, which may be
+/// empty and must be smaller than 4 GiB.
 #[must_use]
 pub fn encode_rows(rows: &[SnapshotRow], clients: &[u8]) -> Vec<u8> {
     let block_refs_bytes: usize = rows.iter().map(|row| row.block_refs.len()).sum();
@@ -79,12 +81,12 @@ pub fn encode_rows(rows: &[SnapshotRow], clients: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// Reads rows, and the encoded tables of clients.
+/// Decodes the snapshot rows, and returns them with the still encoded tables of sessions and imports.
 ///
-/// Memory use is in proportion to `bytes`, and the block refs are slices of `bytes`.
+/// Memory use is proportional to `bytes`, and the block refs are slices of `bytes`.
 ///
 /// # Errors
-/// The bytes are not exactly rows in a supported version.
+/// Fails if `bytes` is malformed or has an unsupported version.
 pub fn decode_rows(bytes: &Bytes) -> Result<(Vec<SnapshotRow>, Bytes), DecodeRowsError> {
     let version = bytes.first().copied().unwrap_or_default();
     let mut rest = match version {
@@ -141,7 +143,7 @@ const CLIENTS_VERSION: u8 = 2;
 /// The format version with the client tables, if any, followed by rows with block refs.
 const BLOCK_REFS_VERSION: u8 = 3;
 
-/// How many bytes encode a length.
+/// The size of an encoded length field, in bytes.
 const LENGTH_BYTES: usize = 4;
 
 /// The maximum size of a row: the multihash's length byte, the longest multihash, the block length, a term and an

@@ -10,9 +10,9 @@ use crate::log_view::LogView;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct ElectionAbstention {
-    /// The end of the log when the abstention began.
+    /// The position of the last log entry when this member stepped down and stopped campaigning.
     tail: Position,
-    /// The remaining ticks without a leader until the abstention expires.
+    /// How many more ticks without a leader must pass before this member may campaign again.
     leaderless_ticks_left: u32,
     leaderless_ticks: u32,
 }
@@ -22,7 +22,7 @@ impl ElectionAbstention {
         Self { tail, leaderless_ticks_left: leaderless_ticks, leaderless_ticks }
     }
 
-    /// Whether the tail is committed or replaced.
+    /// Whether the entry at `tail` has been committed or overwritten, so that this member may campaign again.
     pub(crate) fn is_settled(&self, log: &LogView, commit_index: LogIndex) -> bool {
         self.tail.index <= commit_index || log.term_at(self.tail.index) != Some(self.tail.term)
     }

@@ -1,4 +1,4 @@
-//! Events that never happen among honest, healthy members.
+//! Alarms for conditions that never occur among correct, healthy members.
 //!
 //! Alarms are returned as values: the core continues, and an operator must investigate.
 
@@ -31,8 +31,8 @@ pub enum ConsensusAlarm {
         /// The term of the entry sent.
         theirs: Term,
     },
-    /// An append that no correct leader sends: a gap, a decreasing term, a term above the leader's, a broken chain, or
-    /// a body in an entry other than a command.
+    /// An append that no correct leader sends: a gap, a decreasing term, a term above the leader's, a broken hash
+    /// chain, or a non-command entry with a body.
     MalformedAppend {
         /// The sender.
         from: NodeId,
@@ -46,8 +46,8 @@ pub enum ConsensusAlarm {
         /// The second member that claims the term.
         other: NodeId,
     },
-    /// A follower reported acknowledged entries as missing: the follower's disk lost data. The follower isn't counted
-    /// any more.
+    /// A follower reported acknowledged entries as missing: the follower's disk lost data. The leader no longer counts
+    /// it towards a quorum in this term.
     FollowerRegressed {
         /// The follower.
         peer: NodeId,
@@ -56,7 +56,8 @@ pub enum ConsensusAlarm {
         /// The last entry that the follower reports now.
         reported: LogIndex,
     },
-    /// This follower was told of a commit beyond the end of its log: the node lost acknowledged data.
+    /// The leader announced a commit index beyond the end of this follower's log, so this node has lost acknowledged
+    /// data.
     CommitBeyondLog {
         /// The leader.
         from: NodeId,

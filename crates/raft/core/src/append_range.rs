@@ -1,8 +1,9 @@
-//! A request to the driver to send a range of the log to a follower, and the checks that keep other entries out.
+//! A request to the driver to send a range of log entries to a follower, and the checks that it sends exactly those
+//! entries.
 //!
-//! The core holds neither bodies nor old heads, so the request names a range and everything known about it. The log may
-//! be truncated or compacted before the driver reads the entries, so [`AppendRange::fill`] refuses entries that don't
-//! match the range.
+//! The core stores neither entry bodies nor old entry headers, so the request only describes the range, with the terms
+//! and digests that the core knows. The log may be truncated or compacted before the driver reads the entries, so
+//! [`AppendRange::fill`] refuses entries that don't match the range.
 
 use alloc::vec::Vec;
 
@@ -24,19 +25,21 @@ pub struct AppendRange {
     pub to: NodeId,
     /// The leader's term.
     pub term: Term,
-    /// The stream of the append.
+    /// Identifies the leader's current replication attempt to this follower, so that stale responses can be recognized.
     pub stream: ReplicationStreamEpoch,
     /// The position of the entry before the range.
     pub prev: Position,
-    /// The digest at `prev`, if held by the core; otherwise read the entry (or the log's anchor) at `prev`.
+    /// The chain digest at `prev`, if the core has it in memory. Otherwise read it from the entry at `prev`, or from
+    /// the log's compaction point if that is `prev`.
     pub prev_chain: Option<ChainDigest>,
-    /// The last entry that may be sent; equal to `prev.index` in a bare probe.
+    /// The last entry that may be sent; equal to `prev.index` for a probe without entries.
     pub last: LogIndex,
-    /// The position of the first entry of each run of equal terms after `prev` up to `last`, in order.
+    /// The position of the first entry of each term within the range (after `prev`, up to `last`), in ascending order.
     pub terms: Vec<Position>,
-    /// The newest point inside the range whose digest the core holds.
+    /// An entry in the range whose chain digest the core has in memory, preferably the last. `fill` checks the supplied
+    /// entries against it.
     pub known: Option<PositionWithDigest>,
-    /// The maximum bytes of bodies in this message. A single larger entry is sent alone.
+    /// The maximum total size of the entry bodies in this message, in bytes. A single larger entry is sent alone.
     pub bytes_max: u64,
     /// The leader's commit index.
     pub leader_commit: LogIndex,
@@ -59,7 +62,7 @@ pub struct SentAppendReport {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum FillAppendError {
-    /// The range has entries and none was given.
+    /// The range isn't empty, but no entries were supplied.
     #[error("no entries were supplied for a non-empty range")]
     Empty,
     /// More entries were given than the range has.
@@ -76,7 +79,7 @@ pub enum FillAppendError {
         /// The position of the given entry.
         found: Position,
     },
-    /// A digest differs from the expected digest: damage, or a log of another history.
+    /// An entry's chain digest isn't the expected one: the log is damaged, or comes from a different history.
     #[error("the hash chain doesn't match at {position}")]
     OtherChain {
         /// The first position with a difference.
@@ -94,11 +97,12 @@ impl AppendRange {
         self.terms.iter().rev().find(|first| first.index <= index).map(|first| first.term)
     }
 
-    /// Makes the message from `heads`, the entries after `prev`; `prev_chain` is the digest at `prev`.
+    /// Builds the AppendEntries message from `heads`, the headers of the entries after `prev`. `prev_chain` is the
+    /// chain digest at `prev`.
     ///
     /// # Errors
     ///
-    /// The first difference from the range; no message may be sent then.
+    /// Returns the first mismatch between the supplied entries and the range. No message may be sent then.
     pub fn fill(
         &self,
         prev_chain: ChainDigest,

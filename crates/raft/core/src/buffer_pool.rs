@@ -9,12 +9,12 @@ use blockraft_types::membership::MEMBERS_MAX;
 
 /// Empty buffers for [`AppendRange::terms`](crate::AppendRange::terms), at most one for each member.
 ///
-/// The buffers are no part of a member's state: all values compare, hash and print alike, and a clone has no buffers.
+/// The buffers aren't part of a member's state: all pools compare, hash and print as equal, and a cloned pool is empty.
 #[derive(Default)]
 pub(crate) struct TermBufferPool(Vec<Vec<Position>>);
 
 impl TermBufferPool {
-    /// An empty buffer, without capacity if none is spare.
+    /// Takes an empty buffer from the pool, or returns a new one if the pool is empty.
     pub(crate) fn take(&mut self) -> Vec<Position> {
         self.0.pop().unwrap_or_default()
     }
@@ -51,7 +51,8 @@ impl fmt::Debug for TermBufferPool {
     }
 }
 
-/// Replaces the content of the caller's buffer with the core's items, and leaves `own` empty.
+/// Moves the items of `own` into `callers` by swapping the buffers. The old items of `callers` are dropped, and `own`
+/// is left empty.
 #[inline]
 pub(crate) fn exchange<T>(own: &mut Vec<T>, callers: &mut Vec<T>) {
     empty(callers);
@@ -70,5 +71,5 @@ pub(crate) fn empty<T>(buffer: &mut Vec<T>) {
     }
 }
 
-/// The largest capacity of a spare buffer, so that a burst doesn't hold memory for ever.
+/// The maximum capacity, in items, of a buffer that is kept for reuse, so that memory is freed again after a burst.
 const ITEMS_MAX: usize = 4_096;

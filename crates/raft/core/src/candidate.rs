@@ -16,7 +16,7 @@ pub(crate) struct Candidate {
     /// The requested term: the current term in a vote, the next term in a pre-vote.
     term: Term,
     campaign: CampaignId,
-    /// The first response of every voter. The candidate's own vote is added once durable.
+    /// The first response received from each voter. The candidate's own vote is added once it is durable.
     verdicts: BTreeMap<NodeId, VoteVerdict>,
 }
 
@@ -57,7 +57,7 @@ impl Candidate {
     }
 
     pub(crate) fn tick(&mut self, member: &mut MemberState) -> RoleTransition {
-        // Vote requests are sent only once the candidate's own vote is durable, so no response can be overdue before
+        // Don't run the election timer until the candidate's own vote is durable: the vote requests aren't sent before
         // then.
         if !self.verdicts.contains_key(&member.id) || member.clock.tick() == TickOutcome::Lasts {
             return RoleTransition::Stay;
@@ -75,8 +75,8 @@ impl Candidate {
     ) -> RoleTransition {
         let this_campaign = reply.ballot == self.ballot && reply.campaign == self.campaign;
         let granted_other_term = reply.verdict == VoteVerdict::Granted && reply.term != self.term;
-        // Vote requests are sent only once the candidate's own vote is durable, so an earlier reply can't be a response
-        // to one.
+        // Ignore replies that arrive before the candidate's own vote is durable: its vote requests haven't been sent
+        // yet.
         let unasked = !self.verdicts.contains_key(&member.id);
         if !this_campaign || unasked || granted_other_term || !member.membership().is_voter(from) {
             return RoleTransition::Stay;

@@ -1,6 +1,6 @@
-//! The checked settings of a member: times in ticks, and limits on everything that could grow.
+//! The validated settings of a member: timeouts in ticks, and limits on everything that could grow.
 //!
-//! A [`Config`] exists only if its settings fit together. No setting depends on a runtime or on a unit of real time.
+//! A [`Config`] can only be built from consistent settings. No setting depends on a runtime or on a unit of real time.
 
 use thiserror::Error;
 
@@ -23,15 +23,19 @@ pub struct Options {
     pub commit_stall_ticks: u32,
     /// The maximum number of entries in one append. Default 100.
     pub append_entries_max: u64,
-    /// The maximum bytes of bodies in one append; a single larger entry is sent alone. Default 1 MiB.
+    /// The maximum total size of the entry bodies in one append, in bytes; a single larger entry is sent alone. Default
+    /// 1 MiB.
     pub append_bytes_max: u64,
     /// The maximum number of unacknowledged appends per follower. Default 64.
     pub inflight_messages_max: usize,
-    /// The maximum unacknowledged bytes of bodies per follower, overshot by at most one entry. Default 8 MiB.
+    /// The maximum total size of unacknowledged entry bodies per follower, in bytes; may be exceeded by one entry.
+    /// Default 8 MiB.
     pub inflight_bytes_max: u64,
-    /// Bytes of uncommitted bodies at which a leader refuses proposals. Default 64 MiB.
+    /// The maximum total size of uncommitted entry bodies, in bytes; beyond it, a leader refuses proposals. Default 64
+    /// MiB.
     pub uncommitted_bytes_max: u64,
-    /// Uncommitted entries at which a leader refuses proposals and a follower drops appends. Default 65,536.
+    /// The maximum number of uncommitted entries; beyond it, a leader refuses proposals. A follower drops appends if
+    /// this many entries are waiting for its disk. Default 65,536.
     pub uncommitted_entries_max: u64,
     /// The maximum number of reads waiting for confirmation. Default 65,536.
     pub reads_pending_max: usize,
@@ -46,18 +50,18 @@ pub struct Config {
     timeouts: ElectionTimeoutBasis,
 }
 
-/// The basis of the election timeouts.
+/// Whether election timeouts adapt to measured delays, or stay as configured.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum ElectionTimeoutBasis {
     /// The configured range, lengthened if members are measured to respond more slowly, or disks to persist a vote more
     /// slowly.
     #[default]
     Measured,
-    /// The configured range alone: for model checkers, which have no measurable time.
+    /// Always the configured range. Meant for model checkers, which have no time to measure.
     Configured,
 }
 
-/// Why [`Options`] don't fit together.
+/// Why [`Options`] are invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ConfigError {
@@ -67,7 +71,8 @@ pub enum ConfigError {
         /// The name of the field.
         setting: &'static str,
     },
-    /// Followers would start elections while the leader is healthy.
+    /// The shortest election timeout is too short for the heartbeat interval: followers would start elections while the
+    /// leader is healthy.
     #[error(
         "the shortest election timeout of {election_ticks_min} ticks must exceed two heartbeats of {heartbeat_ticks} ticks"
     )]
@@ -85,7 +90,7 @@ pub enum ConfigError {
         /// The longest election timeout.
         max: u32,
     },
-    /// A stall would be declared before an election could be over.
+    /// The commit stall timeout is too short: it could expire before an election has finished.
     #[error("commit_stall_ticks ({commit_stall_ticks}) must exceed twice election_ticks_max ({election_ticks_max})")]
     StallTooShort {
         /// The configured timeout for a stalled commit index.
@@ -115,11 +120,11 @@ impl Default for Options {
 }
 
 impl Config {
-    /// Checks `options`.
+    /// Validates `options`.
     ///
     /// # Errors
     ///
-    /// Names the first setting that is zero or doesn't fit another setting.
+    /// Returns an error for the first setting that is zero or conflicts with another setting.
     pub fn new(options: Options) -> Result<Self, ConfigError> {
         let not_zero = [
             ("heartbeat_ticks", u64::from(options.heartbeat_ticks)),
@@ -156,14 +161,14 @@ impl Config {
         &self.options
     }
 
-    /// The same settings with other election timeouts.
+    /// Sets whether the election timeouts adapt to measured delays.
     #[must_use]
     pub const fn with_timeouts(mut self, timeouts: ElectionTimeoutBasis) -> Self {
         self.timeouts = timeouts;
         self
     }
 
-    /// The limit for measured times: a longer delay counts as this many ticks.
+    /// The cap on measured response and disk times, in ticks: a longer delay is recorded as this value.
     pub(crate) fn measured_ticks_max(&self) -> u32 {
         match self.timeouts {
             ElectionTimeoutBasis::Measured => self.options.election_ticks_max.saturating_mul(MEASURED_TIMEOUTS_MAX),
@@ -172,7 +177,7 @@ impl Config {
     }
 }
 
-/// The limit for measured times, in election timeouts.
+/// The cap on measured response and disk times, as a multiple of the longest configured election timeout.
 const MEASURED_TIMEOUTS_MAX: u32 = 5;
 
 #[cfg(test)]

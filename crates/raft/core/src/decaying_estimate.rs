@@ -1,7 +1,8 @@
 //! An estimate of a duration, in ticks, from recent samples.
 
-/// An estimate that jumps up to a slower sample, and decays by an eighth with a faster sample or as time passes without
-/// samples. So a wait of the estimated length is rarely too short, and a single outlier is eventually forgotten.
+/// A duration estimate that rises immediately to any larger sample, and decays by an eighth with each smaller sample or
+/// as time passes without samples. A timeout based on it is rarely too short, and a single outlier is eventually
+/// forgotten.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct DecayingEstimate {
     ticks: u32,
@@ -17,7 +18,8 @@ impl DecayingEstimate {
         self.ticks = self.ticks.max(ticks);
     }
 
-    /// Raises the estimate to a slower sample, and ignores a faster one. The owner decays the estimate over time.
+    /// Raises the estimate to `ticks` if that is larger, and never lowers it. The caller must call `decay`
+    /// periodically.
     pub(crate) fn raise(&mut self, ticks: u32) {
         self.ticks = self.ticks.max(ticks);
     }
@@ -26,7 +28,7 @@ impl DecayingEstimate {
         self.ticks -= self.ticks.div_ceil(FADING);
     }
 
-    /// One and a half times the estimate. Anything that takes longer counts as late.
+    /// Returns a timeout of 1.5 times the estimate, in ticks.
     pub(crate) const fn timeout(self) -> u32 {
         self.ticks.saturating_add(self.ticks / 2)
     }

@@ -1,9 +1,10 @@
 //! Tracks which entries are durable, which batches are being written, and what the next batch contains.
 //!
-//! A leader counts its own disk like the disks of the followers, and sends entries while writing (thesis 10.2.1).
-//! Batches are numbered and become durable in that order. A receipt proves only entries that are still in the log: a
-//! truncation takes the dropped entries out of every batch in flight, so that a late receipt never vouches for the
-//! replacements (the append ABA of etcd-io/raft).
+//! A leader's own copy counts towards a majority only once it is durable, like a follower's, so the leader can send
+//! entries while it writes them (thesis 10.2.1). Batches are numbered and become durable in that order. The driver
+//! confirms each batch with a receipt, which marks as durable only entries that are still in the log: a truncation
+//! removes the dropped entries from every batch in flight, so that a late receipt never marks their replacements as
+//! durable (the append ABA problem of etcd-io/raft).
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -18,20 +19,20 @@ use crate::log_point::PositionWithDigest;
 pub(crate) struct PersistTracker {
     config: Config,
     group: GroupId,
-    /// The last batch handed out.
+    /// The number of the last batch given to the driver to persist.
     issued: PersistBatchNumber,
     /// The last batch known to be durable; at most `issued`.
     confirmed: PersistBatchNumber,
-    /// Batches handed out and not confirmed, in order.
+    /// The batches that the driver is persisting and hasn't confirmed yet, oldest first.
     under_way: VecDeque<InFlightWrite>,
     /// The last durable entry of the current log.
     durable: LogIndex,
-    /// The last durable entry of the log that a snapshot replaced. It is still durable, in the old log or in the
-    /// snapshot.
+    /// After a snapshot has replaced the log: the last durable index of the old log. That entry is still durable, in
+    /// the old log or in the snapshot.
     replaced: LogIndex,
     /// The last entry of the current log that is durable or being written.
     issued_last: LogIndex,
-    /// The batch that carries the newest term and vote.
+    /// The number of the batch that persists the latest term and vote.
     hard_state_number: PersistBatchNumber,
     next_reset: Option<PositionWithDigest>,
     next_truncate_from: Option<LogIndex>,
@@ -42,13 +43,13 @@ pub(crate) struct PersistTracker {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct InFlightWrite {
     number: PersistBatchNumber,
-    /// The last entry of the current log that is durable once this batch is.
+    /// The index up to which the current log is durable once this batch has been written.
     proves: LogIndex,
-    /// As `proves`, for a log that a snapshot has replaced since.
+    /// Like `proves`, but for the old log, if a snapshot has replaced the log since this batch was issued.
     replaced: LogIndex,
 }
 
-/// The next batch, without the values of term and vote.
+/// The next batch to persist. It only flags whether term and vote must be written; the caller adds their values.
 #[derive(Debug)]
 pub(crate) struct NextPersistBatch {
     pub(crate) ticket: PersistTicket,
@@ -58,7 +59,7 @@ pub(crate) struct NextPersistBatch {
     pub(crate) heads: Vec<EntryMetadata>,
 }
 
-/// A receipt of another group, or for a batch that was never handed out.
+/// The error for a persist receipt that belongs to another group, or to a batch that was never issued.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct UnexpectedPersistReceipt;
 
@@ -95,17 +96,18 @@ impl PersistTracker {
         self.durable.max(self.replaced)
     }
 
-    /// The last entry of the current log that was handed out to be persisted, and so is known to the driver.
+    /// Returns the last index of the current log that was given to the driver to persist, and that the driver can
+    /// therefore read.
     pub(crate) const fn issued_last(&self) -> LogIndex {
         self.issued_last
     }
 
-    /// The last batch handed out.
+    /// Returns the number of the last batch given to the driver to persist.
     pub(crate) const fn issued(&self) -> PersistBatchNumber {
         self.issued
     }
 
-    /// Entries waiting for a batch.
+    /// Returns the number of entries queued for the next persist batch.
     pub(crate) fn waiting_entries(&self) -> u64 {
         self.next_heads.len() as u64
     }
@@ -115,12 +117,12 @@ impl PersistTracker {
         self.under_way.is_empty() && !self.has_next()
     }
 
-    /// Term or vote changed: the next batch carries them.
+    /// Records that the term or vote has changed, so that the next batch persists them.
     pub(crate) fn change_hard_state(&mut self) {
         self.hard_state_number = self.next_number();
     }
 
-    /// Contiguous entries were appended: the next batch carries them. Returns the new heads.
+    /// Queues newly appended, contiguous entries for the next batch, and returns their headers.
     pub(crate) fn append(&mut self, heads: impl IntoIterator<Item = EntryMetadata>) -> &[EntryMetadata] {
         let before = self.next_heads.len();
         self.next_heads.extend(heads);
@@ -128,7 +130,8 @@ impl PersistTracker {
         self.next_heads.split_at(before).1
     }
 
-    /// As [`append`](Self::append), but without a copy if no other entry waits and no larger buffer is spare.
+    /// Like [`append`](Self::append), but takes over the vector instead of copying it, unless entries are already
+    /// queued or the queue's buffer is larger.
     pub(crate) fn adopt(&mut self, mut heads: Vec<EntryMetadata>) {
         if self.next_heads.is_empty() && self.next_heads.capacity() <= heads.capacity() {
             self.next_heads = heads;
@@ -138,7 +141,7 @@ impl PersistTracker {
         self.assert_no_gaps();
     }
 
-    /// Keeps a buffer for the next batch, unless that batch has entries or a larger buffer.
+    /// Reuses `heads` as the buffer for the next batch, unless that batch already has entries or a larger buffer.
     pub(crate) fn recycle(&mut self, mut heads: Vec<EntryMetadata>) {
         buffer_pool::empty(&mut heads);
         if self.next_heads.is_empty() && self.next_heads.capacity() < heads.capacity() {
@@ -151,8 +154,8 @@ impl PersistTracker {
         assert!(self.next_heads.last().is_none_or(|head| head.position.index == last), "a batch has no gaps");
     }
 
-    /// Drops the entry at `index` and all later entries. The next batch truncates the log on disk, if any of them was
-    /// handed out to be persisted.
+    /// Drops the entry at `index` and all later entries. If any of them was already given to the driver, the next batch
+    /// truncates the log on disk.
     pub(crate) fn truncate_from(&mut self, index: LogIndex) {
         self.next_heads.retain(|head| head.position.index < index);
         if index <= self.issued_last {
@@ -165,8 +168,9 @@ impl PersistTracker {
         }
     }
 
-    /// Restarts the log after `point`; the next batch resets the log on disk. Of the old log, only the entries up to
-    /// `committed` are known to match the snapshot, so no later entry counts as durable before the snapshot does.
+    /// Replaces the log with a snapshot that ends at `point`; the next batch resets the log on disk. Only the old
+    /// entries up to `committed` are known to match the snapshot, so no later entry counts as durable until the
+    /// snapshot is.
     pub(crate) fn reset(&mut self, point: PositionWithDigest, committed: LogIndex) {
         self.next_heads.clear();
         self.next_truncate_from = None;
@@ -194,7 +198,7 @@ impl PersistTracker {
         Some(carrier.map_or(self.next_number(), |batch| batch.number))
     }
 
-    /// Hands out the next batch, unless no change waits or too many batches are in flight.
+    /// Takes the next batch to persist. Returns `None` if there is nothing to write, or too many batches are in flight.
     pub(crate) fn take_next(&mut self) -> Option<NextPersistBatch> {
         if !self.has_next() || self.under_way.len() >= self.config.options().persists_inflight_max {
             return None;

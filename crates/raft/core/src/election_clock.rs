@@ -9,17 +9,18 @@ use crate::rng::SeededRng;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct ElectionClock {
-    /// Ticks since the origin; never beyond `timeout`.
+    /// Ticks since the timer was last restarted; at most `timeout`.
     elapsed: u32,
     timeout: u32,
-    /// The range of timeouts in effect: as configured, or longer.
+    /// The shortest election timeout in effect, in ticks. `min` and `max` are the configured range, or longer if
+    /// elections are slow.
     min: u32,
     max: u32,
     configured: (u32, u32),
     rng: SeededRng,
 }
 
-/// The result of a tick.
+/// Whether the election timeout has expired with this tick.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TickOutcome {
     Lasts,
@@ -32,7 +33,8 @@ impl ElectionClock {
         let max = options.election_ticks_max;
         let mut rng = SeededRng::new(seed);
         let timeout = rng.between(min, max);
-        // A member that just started has no leader to wait for: only the jitter remains of the timeout.
+        // Start with the minimum timeout already elapsed: a member that has just started knows no leader to wait for,
+        // so only the random part of the timeout remains.
         Self { elapsed: min.min(timeout - 1), timeout, min, max, configured: (min, max), rng }
     }
 
@@ -55,8 +57,8 @@ impl ElectionClock {
         self.timeout = self.rng.between(self.min, self.max);
     }
 
-    /// Adapts the timeouts to an election that takes `ticks`. They allow time for one election, and their range is wide
-    /// enough that two members rarely campaign together.
+    /// Adapts the election timeouts to a measured election duration of `ticks`. The minimum allows time for one
+    /// election, and the range is wide enough that two members rarely campaign together.
     pub(crate) fn allow(&mut self, ticks: u32) {
         let (min, max) = self.timeouts(ticks);
         if (self.min, self.max) == (min, max) {

@@ -1,8 +1,8 @@
 //! The measured duration of an election: the members' response times, and the time that the local disk needs to persist
 //! a vote.
 //!
-//! An election timeout shorter than an election elects no leader, however many campaigns follow. So the timeouts follow
-//! the measurements, with the configured timeouts as minimum.
+//! If the election timeout is shorter than an election takes, no leader is ever elected. So the timeouts adapt to the
+//! measurements, with the configured timeouts as the minimum.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use core::cmp::Reverse;
@@ -20,9 +20,10 @@ pub(crate) struct ElectionTiming {
     /// off.
     ticks_max: u32,
     writes: DecayingEstimate,
-    /// The timed batch, and the ticks since it was handed out to the disk.
+    /// The persist batch whose write latency is being measured, and the ticks since it was given to the driver.
     write: Option<(PersistBatchNumber, u32)>,
-    /// The latest campaigns, and the ticks since votes were requested: responses may arrive during a later campaign.
+    /// Recent campaigns, each with the ticks since its vote requests were sent. Several are kept because a response may
+    /// arrive during a later campaign.
     campaigns: VecDeque<(CampaignId, u32)>,
     response_times: BTreeMap<NodeId, DecayingEstimate>,
     /// Ticks since the estimates last decayed.
@@ -34,8 +35,8 @@ impl ElectionTiming {
         Self { ticks_max: config.measured_ticks_max(), ..Self::default() }
     }
 
-    /// Counts a tick. Returns whether the estimates decayed. They decay with time because a follower gets few samples,
-    /// and a slow member may have become fast.
+    /// Advances the measurements by one tick, and returns whether the estimates decayed. They decay over time because a
+    /// follower gets few samples, and a slow member may have become fast.
     pub(crate) fn tick(&mut self) -> bool {
         let timed =
             self.write.iter_mut().map(|(_, ticks)| ticks).chain(self.campaigns.iter_mut().map(|(_, ticks)| ticks));
@@ -57,26 +58,28 @@ impl ElectionTiming {
         self.ticks_max > 0 && self.unfaded_ticks == 0
     }
 
-    /// How long `from` takes to respond. After a campaign, that includes the sync of its vote.
+    /// Returns the estimated response time of `from`. For a vote request, that includes the time to sync the vote to
+    /// disk.
     pub(crate) fn response_time_of(&self, from: NodeId) -> DecayingEstimate {
         self.response_times.get(&from).copied().unwrap_or_default()
     }
 
-    /// A batch was handed out to the disk.
+    /// Starts measuring the write latency of batch `number`, unless another batch is being measured.
     pub(crate) fn issued(&mut self, number: PersistBatchNumber) {
         if self.ticks_max > 0 {
             self.write.get_or_insert((number, 0));
         }
     }
 
-    /// Batches up to `number` are durable.
+    /// Records that all batches up to `number` are durable, which completes the latency sample if the measured batch is
+    /// among them.
     pub(crate) fn persisted(&mut self, number: PersistBatchNumber) {
         if let Some((_, ticks)) = self.write.take_if(|(timed, _)| *timed <= number) {
             self.writes.observe(ticks);
         }
     }
 
-    /// Votes were requested from the members.
+    /// Starts measuring response times for `campaign`, whose vote requests were just sent.
     pub(crate) fn asked(&mut self, campaign: CampaignId) {
         if self.ticks_max == 0 {
             return;
@@ -106,7 +109,8 @@ impl ElectionTiming {
         self.response_times.retain(|node, _| !is_gone(*node));
     }
 
-    /// The ticks after which a batch counts as late. This allows for some batches taking two syncs and others one.
+    /// Returns the ticks after which a persist batch is overdue: 2.5 times the estimated write latency, since some
+    /// batches need two syncs and others one.
     pub(crate) const fn late_write_ticks(&self) -> u32 {
         self.writes.ticks().saturating_mul(5) / 2
     }
@@ -114,7 +118,7 @@ impl ElectionTiming {
     /// The duration of an election in ticks: until a majority has responded, and at least as long as the local disk
     /// needs for a vote.
     pub(crate) fn election_ticks(&self, own: NodeId, voter_set: VoterSet<'_>) -> u32 {
-        // Where no member is slower than the disk, the majority doesn't matter.
+        // Fast path: if no member responds more slowly than the local disk writes, the disk time is the result.
         if self.response_times.values().all(|estimate| estimate.ticks() <= self.writes.ticks()) {
             return self.writes.ticks();
         }
@@ -128,10 +132,10 @@ impl ElectionTiming {
     }
 }
 
-/// Longer than any response time.
+/// The placeholder for a response time that hasn't been measured. It sorts after every real one.
 const UNKNOWN: u32 = u32::MAX;
 
-/// The number of campaigns whose responses are timed.
+/// The maximum number of recent campaigns for which vote response times are still measured.
 const CAMPAIGNS_MAX: usize = 8;
 
 #[cfg(test)]

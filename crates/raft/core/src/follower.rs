@@ -16,15 +16,16 @@ use crate::transition::RoleTransition;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Follower {
     leader: Option<NodeId>,
-    /// The entry that the caller holds back until its payload is durable.
+    /// The index of the first entry that the driver is delaying until its payload is durable on this node.
     waiting_for: Option<LogIndex>,
-    /// The stream of the leader's last snapshot offer. The response after the installation names this stream.
+    /// The replication stream id from the leader's last snapshot offer, echoed in the response after the snapshot is
+    /// installed.
     offered: Option<ReplicationStreamEpoch>,
 }
 
 /// How an append's entries merge into the log.
 enum AppendMergePlan {
-    /// The log has all entries.
+    /// The log already contains all entries of the append.
     Known,
     /// The entries from `index` on are new and replace the current entries there. `before` is the digest of the
     /// preceding entry.
@@ -33,9 +34,10 @@ enum AppendMergePlan {
 
 /// Why an append's entries are rejected.
 enum AppendRefusal {
-    /// The logs differ before the heads: the leader is told where to try next.
+    /// The log doesn't contain the entry that precedes the append. The response tells the leader where to retry.
     Conflict(AppendVerdict),
-    /// The logs contradict each other where they must not: an alarm is raised, and the leader gets no response.
+    /// The append conflicts with a committed entry or a chain digest, which Raft rules out. An alarm is raised, and the
+    /// leader gets no response.
     Contradiction,
 }
 
@@ -100,8 +102,8 @@ impl Follower {
         if let AppendMergePlan::New { index, before } = merge {
             let new = proven.since(index.previous());
             if member.options().uncommitted_entries_max.max(new) < member.durability.waiting_entries() + new {
-                // The disk is far behind, so drop the append; the leader will probe again. If no entry is waiting, an
-                // append of any size is accepted.
+                // Backpressure: too many entries are waiting for the disk, so drop the append; the leader will probe
+                // again. If no entry is waiting, an append of any size is accepted.
                 return;
             }
             if index <= member.log.last_index() {
@@ -112,7 +114,8 @@ impl Follower {
             member.append_all(heads);
         }
         member.proven = member.proven.max(proven);
-        // Only entries that this message proved to match the leader's log are committed.
+        // Advance the commit index no further than this append's last entry: later local entries may differ from the
+        // leader's.
         let commit = append.leader_commit.min(proven);
         member.commit_to(commit);
         let verdict = AppendVerdict::Matched { match_index: proven };
@@ -148,7 +151,8 @@ impl Follower {
         member.outbox.snapshot_wanted = Some(SnapshotOffer { from, least });
     }
 
-    /// Tells the leader how far snapshot and log reach, once the entries are durable.
+    /// Responds to the leader's last snapshot offer with this member's committed position, once the log is durable up
+    /// to there.
     pub(crate) fn respond_to_offer(&self, member: &mut MemberState) {
         let (Some(leader), Some(stream)) = (self.leader, self.offered) else { return };
         let index = member.commit_index();
@@ -169,8 +173,8 @@ impl Follower {
     }
 }
 
-/// Whether an honest leader could have made this append: contiguous entries, terms that never fall nor exceed the
-/// leader's term, an unbroken digest chain, and bodies for commands alone.
+/// Whether a correct leader could have sent this append: its entries are contiguous, their terms never decrease or
+/// exceed the leader's, the hash chain is unbroken, and only commands have bodies.
 fn is_well_formed(append: &AppendEntries) -> bool {
     let mut previous = append.prev;
     let mut chain = append.prev_chain;
@@ -187,7 +191,7 @@ fn is_well_formed(append: &AppendEntries) -> bool {
     previous.term <= append.term
 }
 
-/// Whether this log has the entry before the heads of `append` (Raft paper, section 5.3).
+/// Checks that this log contains the entry that precedes the entries of `append` (Raft paper, section 5.3).
 fn match_prev(member: &mut MemberState, from: NodeId, append: &AppendEntries) -> Result<(), AppendRefusal> {
     let prev = append.prev;
     let last = member.log.last().position;
@@ -199,7 +203,7 @@ fn match_prev(member: &mut MemberState, from: NodeId, append: &AppendEntries) ->
         return conflict(None, last.index.next());
     }
     let Some(ours) = member.log.term_at(prev.index) else {
-        // The entry is compacted here, hence committed, hence equal to the leader's.
+        // The preceding entry is compacted here, so it is committed and must match the leader's.
         return Ok(());
     };
     if ours != prev.term {
@@ -212,8 +216,8 @@ fn match_prev(member: &mut MemberState, from: NodeId, append: &AppendEntries) ->
     same_chain(member, from, prev, append.prev_chain)
 }
 
-/// Finds the first entry that this log lacks or holds differently. An append that merely ends earlier drops no entry:
-/// the append may be an old one.
+/// Finds the first entry of `append` that is missing from this log or conflicts with it. An append that merely ends
+/// before the log does causes no truncation, since it may be a delayed message.
 fn merge(member: &mut MemberState, from: NodeId, append: &AppendEntries) -> Result<AppendMergePlan, AppendRefusal> {
     let mut before = append.prev_chain;
     for EntryMetadata { position, chain, .. } in &append.heads {
@@ -236,7 +240,8 @@ fn merge(member: &mut MemberState, from: NodeId, append: &AppendEntries) -> Resu
     Ok(AppendMergePlan::Known)
 }
 
-/// Whether the digest at `position`, if held, equals the leader's: Log Matching, checked by digest.
+/// Checks Log Matching by digest: fails with an alarm if the local chain digest at `position` is known and differs from
+/// the leader's.
 fn same_chain(
     member: &mut MemberState,
     from: NodeId,

@@ -8,7 +8,7 @@ use crate::config::Options;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct InflightAppends {
-    /// The last index and the bytes of each append, in order.
+    /// The last index and the size in bytes of each unacknowledged append, oldest first.
     appends: VecDeque<(LogIndex, u64)>,
     bytes: u64,
 }
@@ -43,7 +43,7 @@ impl InflightAppends {
         self.bytes = self.bytes.saturating_add(bytes);
     }
 
-    /// An acknowledgement is cumulative: it frees every append up to `match_index`.
+    /// Removes all appends up to `match_index` from the window, since acknowledgements are cumulative.
     pub(crate) fn free_through(&mut self, match_index: LogIndex) {
         while let Some((_, bytes)) = self.appends.pop_front_if(|(last, _)| *last <= match_index) {
             self.bytes = self.bytes.saturating_sub(bytes);

@@ -1,4 +1,4 @@
-//! The inputs of a member.
+//! The inputs that the driver passes to a member's Raft state machine.
 
 use alloc::vec::Vec;
 
@@ -15,20 +15,20 @@ use crate::snapshot::Snapshot;
 pub enum Input {
     /// One unit of time has passed.
     Tick,
-    /// A message from the node `from`, as authenticated by the transport. Of an append, only the entries whose payloads
-    /// are durable here may be passed on.
+    /// A message from the node `from`, as authenticated by the transport. For an append, the caller must pass only the
+    /// entries whose payloads are durable on this node.
     Message {
         /// The sender.
         from: NodeId,
         /// The message.
         message: Message,
     },
-    /// Commands for the log: accepted or refused as a whole. The result is reported under `ticket` in the next
-    /// [`Ready`](crate::Ready).
+    /// Proposes commands for the log, which are accepted or refused together. The result is reported under `ticket` in
+    /// the next [`Ready`](crate::Ready).
     Propose {
         /// The id that the caller chose for the proposal.
         ticket: ProposalTicket,
-        /// The bodies of the entries to append, in order.
+        /// The size and digest of each command to append, in order.
         bodies: Vec<BodySizeAndDigest>,
     },
     /// Asks for another configuration (Raft paper, section 6). The next [`Ready`](crate::Ready) says under `ticket`
@@ -40,7 +40,8 @@ pub enum Input {
         /// The change to make.
         change: MembershipChange,
     },
-    /// Asks for an index that a linearizable read must have applied (thesis 6.4).
+    /// Requests a read index: the index that the state machine must have applied before it serves a linearizable read
+    /// (thesis 6.4).
     Read {
         /// The id that the caller chose for the read.
         ticket: ReadTicket,
@@ -57,7 +58,7 @@ pub enum Input {
         /// The last applied entry.
         index: LogIndex,
     },
-    /// The log was compacted, synced, up to and including this point: at most up to
+    /// The log was durably compacted up to and including this entry, which must not be beyond
     /// [`Status::compactable_through`](crate::Status::compactable_through).
     Compacted(PositionWithDigest),
     /// A snapshot that this member was [offered](crate::Ready::snapshot_wanted) is complete and durable here. If the
@@ -69,7 +70,7 @@ pub enum Input {
     /// An [`AppendRange`](crate::AppendRange) was handed to the transport.
     AppendSent(SentAppendReport),
     /// A message for `peer` was dropped: the connection broke, the transport refused, or an append range could not be
-    /// filled. The core probes again at the next sign of life.
+    /// filled. The leader probes `peer` again after its next heartbeat response.
     Unreachable {
         /// The node that was not reached.
         peer: NodeId,
@@ -78,11 +79,11 @@ pub enum Input {
     /// [`storage_ticks_max`](crate::Raft::storage_ticks_max). A leader steps down, and the member doesn't campaign
     /// until a batch is durable again.
     StorageStalled,
-    /// The first entry of the current stream that the caller's gate holds back because its payload isn't durable here,
-    /// if any. The leader is told and doesn't send the entry again. Forgotten when the leader or the term changes, as
-    /// are the entries that the gate holds.
+    /// Reports the first entry from the leader that the caller is delaying because its payload isn't durable on this
+    /// node yet, if any. The leader is informed, and doesn't resend the entry. When the leader or the term changes, the
+    /// core forgets this report, and the caller discards the delayed entries.
     PayloadWaiting {
-        /// The first entry held back; `None` without any.
+        /// The index of the first delayed entry; `None` if no entry is delayed.
         index: Option<LogIndex>,
     },
 }
@@ -109,7 +110,7 @@ pub struct BodySizeAndDigest {
 }
 
 impl BodySizeAndDigest {
-    /// The head of `body`, or `None` if `body` is larger than an entry can be (4 GiB).
+    /// Computes the size and digest of `body`. Returns `None` if `body` exceeds the maximum entry size of 4 GiB.
     #[inline]
     #[must_use]
     pub fn of(body: &[u8]) -> Option<Self> {

@@ -33,20 +33,22 @@ use crate::transition::RoleTransition;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Leader {
-    /// The no-op at the beginning of the term: once the no-op is committed, so are all earlier entries.
+    /// The index of the no-op entry that begins this leader's term. Once it is committed, so are all earlier entries.
     first_index: LogIndex,
     /// The progress of all other members, and of removed members that haven't heard of the removal yet.
     progress: BTreeMap<NodeId, FollowerProgress>,
     removed_members: RemovedMembers,
     reads: PendingReads,
-    /// The last round begun. Every round is a heartbeat to all members.
+    /// The number of the latest heartbeat round. Each round sends one heartbeat to every member.
     round: ReadRound,
     heartbeat: HeartbeatRound,
     /// The transfer of leadership in progress.
     transfer: Option<LeaderTransfer>,
-    /// Among equal logs, this voter takes over when the leader is removed or demoted.
+    /// The preferred successor if this leader is removed or demoted. It only breaks ties between equally up-to-date
+    /// voters.
     pub(crate) preferred: Option<NodeId>,
-    /// Ticks since the commit index moved, or a voter came closer to moving it, while entries were uncommitted.
+    /// How long the commit index has been stalled with entries uncommitted, in ticks. Reset when it advances, or when a
+    /// lagging voter makes progress towards advancing it.
     commit_still_ticks: u32,
     /// The commit index at the last tick.
     commit_index_seen: LogIndex,
@@ -54,9 +56,9 @@ pub(crate) struct Leader {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum HeartbeatRound {
-    /// The next round is due in this many ticks.
+    /// The next round of heartbeats is due in this many ticks.
     In(u32),
-    /// The next round begins when the effects are next taken.
+    /// The next round of heartbeats is sent with the next `Ready`.
     Due,
 }
 
@@ -118,7 +120,7 @@ impl Leader {
                 self.append_membership(member, before);
                 return RoleTransition::Stay;
             }
-            // Restart the count, so that a voter that returns gets the full timeout to catch up.
+            // Restart the stall timer, so that a voter that comes back gets the full timeout to catch up.
             self.commit_still_ticks = 0;
             let last = member.log.last().position;
             if self.members().any(|(peer, _)| member.membership().is_voter(*peer)) {
@@ -140,7 +142,8 @@ impl Leader {
     }
 
     fn tick_others(&mut self, member: &mut MemberState) {
-        // Removed members can't learn of their removal before they get entries.
+        // Run the timeout for notifying removed members only after this term's first commit. Before that they are sent
+        // no entries, so they can't learn of their removal.
         if self.first_index <= member.commit_index() {
             for node in self.removed_members.tick() {
                 self.progress.remove(&node);
@@ -152,7 +155,8 @@ impl Leader {
             if member.estimates_decayed() {
                 progress.decay();
             }
-            // A member that is sent no entries must not be reported as frozen.
+            // Expect no progress from a member that isn't being sent entries, so that it doesn't trigger the
+            // `FollowerFrozen` alarm.
             let due =
                 if gets_entries(member, peer, self.first_index) { member.log.last_index() } else { LogIndex::ZERO };
             let diagnosis = progress.tick(due, timeout, measured_max);
@@ -166,7 +170,8 @@ impl Leader {
         let commit_index = member.commit_index();
         let moved = self.commit_index_seen < commit_index || commit_index == member.log.last_index();
         self.commit_index_seen = commit_index;
-        // Another leader would not make a slow link faster.
+        // Pause the stall timer while a large message to or from a voter is still in transit: electing another leader
+        // wouldn't make a slow link faster.
         let waits_for_link = self.progress.iter().any(|(peer, progress)| {
             progress.waits_for_link(member.election_ticks_max()) && member.membership().is_voter(*peer)
         });
@@ -196,7 +201,7 @@ impl Leader {
 
 /// Proposals and replication (Raft paper, section 5.3).
 impl Leader {
-    /// Appends a proposal, whole or not at all.
+    /// Appends all entries of a proposal, or refuses all of them.
     pub(crate) fn propose(&mut self, member: &mut MemberState, ticket: ProposalTicket, bodies: &[BodySizeAndDigest]) {
         if let Err(reason) = self.admits(member, bodies) {
             return member.outbox.refused.push(RefusedProposal { ticket, reason });
@@ -213,7 +218,7 @@ impl Leader {
         if let Some(LeaderTransfer { to, .. }) = self.transfer {
             return Err(ProposalRefusal::Transferring { to });
         }
-        // The successor may lack entries that a leader appends after its own removal or demotion.
+        // A removed or demoted leader refuses proposals, because its successor might not receive the new entries.
         if !member.is_voter() {
             return Err(self
                 .successor(member)
@@ -223,14 +228,16 @@ impl Leader {
         let bytes = bodies.iter().fold(0_u64, |sum, body| sum.saturating_add(u64::from(body.bytes)));
         let bytes_before = member.log.uncommitted_bytes();
         let entries_before = member.uncommitted_entries();
-        // Any single proposal fits when no entry is uncommitted, so that no proposal is too large for ever.
+        // The limits apply only if some entry is already uncommitted. Otherwise an oversized proposal could never be
+        // accepted.
         let too_many_bytes = bytes_before > 0 && bytes_before.saturating_add(bytes) > options.uncommitted_bytes_max;
         let entries = entries_before.saturating_add(bodies.len() as u64);
         let too_many_entries = entries_before > 0 && entries > options.uncommitted_entries_max;
         if too_many_bytes || too_many_entries { Err(ProposalRefusal::Full) } else { Ok(()) }
     }
 
-    /// Queues the messages that are due: heartbeats and read rounds, then the next range for each follower.
+    /// Queues the messages that are due: heartbeats, which also confirm pending reads, then the next append for each
+    /// follower.
     pub(crate) fn send_due(&mut self, member: &mut MemberState) {
         if self.heartbeat == HeartbeatRound::Due || (self.reads.want_round() && self.may_read(member)) {
             self.begin_round(member);
@@ -257,7 +264,7 @@ impl Leader {
         }
     }
 
-    /// Sends a heartbeat of a new round to all members.
+    /// Starts a new heartbeat round: sends every member a heartbeat with the next round number.
     fn begin_round(&mut self, member: &mut MemberState) {
         self.heartbeat = HeartbeatRound::In(member.options().heartbeat_ticks);
         self.round = ReadRound(self.round.0.saturating_add(1));
@@ -296,7 +303,8 @@ impl Leader {
         if progress.match_index() <= before {
             return RoleTransition::Stay;
         }
-        // A voter that already held the next entry to commit doesn't help the commit index by holding more.
+        // Reset the stall timer only if this voter was missing the next entry to commit. Progress by a voter that
+        // already had it doesn't bring the commit closer.
         if member.membership().is_voter(from) && before < self.first_index.max(member.commit_index().next()) {
             self.commit_still_ticks = 0;
         }
@@ -306,7 +314,7 @@ impl Leader {
     }
 
     pub(crate) fn on_heartbeat_response(&mut self, member: &mut MemberState, from: NodeId, reply: HeartbeatReply) {
-        // A valid response never names a round that this leader hasn't begun.
+        // Ignore a response to a heartbeat round that this leader hasn't started: it can't be valid.
         if self.round < reply.round {
             return;
         }
@@ -355,9 +363,9 @@ impl Leader {
 
 /// Commitment (Raft paper, section 5.4).
 impl Leader {
-    /// Advances the commit index to the last entry that a majority of each half holds durably, but only through an
-    /// entry of the leader's own term (Raft paper, section 5.4.2; thesis 3.6.2). The leader's own copy counts once it
-    /// is durable, and only while the leader is a voter.
+    /// Advances the commit index to the last entry that is durable on a quorum, but only if that entry is from the
+    /// leader's own term (Raft paper, section 5.4.2; thesis 3.6.2). The leader's own copy counts once it is durable,
+    /// and only while the leader is a voter.
     pub(crate) fn advance_commit(&mut self, member: &mut MemberState) -> RoleTransition {
         let own = member.durability.durable_index();
         let held = |node| if node == member.id { own } else { self.match_of(node) };
@@ -375,7 +383,7 @@ impl Leader {
 
 /// Reads (thesis 6.4).
 impl Leader {
-    /// Accepts a read, whose index is captured when the round begins.
+    /// Queues a linearizable read. Its read index is the commit index at the start of the next heartbeat round.
     pub(crate) fn read(&mut self, member: &mut MemberState, ticket: ReadTicket) {
         if self.reads.len() >= member.options().reads_pending_max {
             return member.outbox.refused_reads.push(RefusedRead { ticket, reason: ReadRefusal::Full });
@@ -451,8 +459,8 @@ impl Leader {
                 .map(MembershipChangePlan::Next)
                 .ok_or(MembershipChangeRefusal::NothingToRevert);
         }
-        // The bug of 2015 (raft-dev, "bug in single-server membership changes"): before an entry of its own term is
-        // committed, a leader can't rule out that another configuration is active on some member.
+        // Refuse changes until an entry of this term is committed: before that, the leader can't rule out that another
+        // configuration is active on some member (raft-dev, 2015, "bug in single-server membership changes").
         if member.commit_index() < self.first_index {
             return Err(MembershipChangeRefusal::TermNotSettled);
         }
@@ -484,16 +492,17 @@ impl Leader {
         }
     }
 
-    /// Continues a membership change once its configuration is committed. A joint configuration is left by whichever
-    /// leader commits it; an entry of the leader's own term must be committed as well, so that both majorities have
-    /// acknowledged it. A removed or demoted leader hands over and steps down.
+    /// Continues a membership change once its configuration is committed. Whichever leader commits a joint
+    /// configuration appends the final one. An entry of the leader's own term must be committed first, so that both
+    /// majorities have acknowledged this leader. A removed or demoted leader hands over and steps down.
     fn continue_change(&mut self, member: &mut MemberState) -> RoleTransition {
         if !member.membership_is_committed() || member.commit_index() < self.first_index {
             return RoleTransition::Stay;
         }
         if member.membership().is_joint() {
-            // The target of a transfer must not lack an entry that other members get meanwhile. The target leaves the
-            // joint configuration after the election; if the transfer fails, this leader does.
+            // Append nothing during a leadership transfer, or the target could end up with a shorter log than other
+            // members. The target ends the joint configuration once it is elected; if the transfer fails, this leader
+            // does.
             if self.transfer.is_some() {
                 return RoleTransition::Stay;
             }
@@ -513,8 +522,8 @@ impl Leader {
         RoleTransition::Follow { leader: None }
     }
 
-    /// The configuration before an uncommitted joint configuration that this leader began. Without that commit, no
-    /// member can have left the joint configuration towards the new voters.
+    /// Returns the configuration to revert to, if the active one is an uncommitted joint configuration that this leader
+    /// appended. Reverting is safe then, because no member can have moved on to the new voters alone.
     fn revertible(&self, member: &MemberState) -> Option<Membership> {
         let joint = member.membership();
         let own = member.log.term_at(member.membership_index()) == Some(member.term());
@@ -550,8 +559,8 @@ impl Leader {
     /// Tells the target to campaign, once the target holds the whole log.
     fn finish_transfer(&self, member: &mut MemberState) {
         let Some(LeaderTransfer { to, .. }) = self.transfer else { return };
-        // Only this leader can revert its unfinished membership change, and until then the target may be unable to win
-        // an election.
+        // Postpone the transfer while this leader's joint configuration is uncommitted: only this leader can revert it,
+        // and under it the target may be unable to win an election.
         if self.revertible(member).is_some() {
             return;
         }

@@ -1,4 +1,4 @@
-//! A point of the log, with the digest of all entries up to there.
+//! A log position together with the digest of all entries up to it.
 
 use blockraft_types::{ChainDigest, ClusterId, GroupId, Membership, Position};
 
@@ -12,7 +12,7 @@ pub struct PositionWithDigest {
 }
 
 impl PositionWithDigest {
-    /// The point before the first entry of a group that is bootstrapped with `membership`.
+    /// Returns the position and digest that precede the first log entry of a group bootstrapped with `membership`.
     #[must_use]
     pub fn genesis(cluster: ClusterId, group: GroupId, membership: &Membership) -> Self {
         Self { position: Position::ZERO, chain: ChainDigest::genesis(cluster, group, membership) }

@@ -11,18 +11,19 @@ use crate::log_point::PositionWithDigest;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct LogView {
-    /// The point before the first entry, up to which the log is compacted.
+    /// The position and digest just before the first entry; the log is compacted up to here.
     anchor: PositionWithDigest,
-    /// The last entry; the anchor if the log is empty. `anchor.index <= last.index`.
+    /// The position and digest of the last entry; equal to `anchor` if the log is empty. `anchor.index <= last.index`.
     last: PositionWithDigest,
-    /// The first position of each term after the anchor, ascending in term and index. Every position begins a *run* of
-    /// entries with equal terms.
+    /// The position of the first entry of each term after `anchor`, in ascending order. The consecutive entries of one
+    /// term are called a *run*.
     terms: Vec<Position>,
-    /// The newest entries up to `last`, all uncommitted, at most `tail_entries_max`.
+    /// The digests and body sizes of the newest entries, up to `last`. All are uncommitted, and there are at most
+    /// `tail_entries_max`.
     tail: VecDeque<TailEntry>,
     /// The digest of the entry before `tail`, if known.
     before_tail: Option<ChainDigest>,
-    /// Sum of the sizes in `tail`.
+    /// The total body size of the entries in `tail`, in bytes.
     tail_bytes: u64,
     tail_entries_max: u64,
 }
@@ -34,7 +35,8 @@ struct TailEntry {
 }
 
 impl LogView {
-    /// A log that ends at `before_tail` followed by `tail`. The caller has checked that the parts fit.
+    /// Creates the view of a log that spans from `anchor` to `last`, and whose newest entries are `tail`. The caller
+    /// has checked that the arguments are consistent.
     pub(crate) fn new(
         anchor: PositionWithDigest,
         last: PositionWithDigest,
@@ -64,7 +66,7 @@ impl LogView {
         self.last.position.index
     }
 
-    /// Bytes of the uncommitted bodies.
+    /// Returns the total body size of the uncommitted entries, in bytes.
     pub(crate) const fn uncommitted_bytes(&self) -> u64 {
         self.tail_bytes
     }
@@ -80,7 +82,7 @@ impl LogView {
         self.run_at(index).map(|first| first.term)
     }
 
-    /// The digest of the entry at `index`, if held.
+    /// Returns the chain digest of the entry at `index`, if it is still in memory.
     pub(crate) fn chain_at(&self, index: LogIndex) -> Option<ChainDigest> {
         if index == self.last_index() {
             return Some(self.last.chain);
@@ -96,12 +98,13 @@ impl LogView {
         self.tail.get(usize::try_from(offset).ok()?).map(|entry| entry.chain)
     }
 
-    /// The first index after the anchor of the run that contains `index`.
+    /// Returns the first uncompacted index that has the same term as the entry at `index`.
     pub(crate) fn first_of_run(&self, index: LogIndex) -> Option<LogIndex> {
         self.run_at(index).map(|first| first.index)
     }
 
-    /// The newest entry at or before `index` whose term is at most `term`; the anchor if no such entry exists.
+    /// The newest entry at or before `index` whose term is at most `term`; the compaction point if no such entry
+    /// exists.
     pub(crate) fn newest_within(&self, index: LogIndex, term: Term) -> LogIndex {
         let index = index.min(self.last_index());
         let mut newest = index;
@@ -116,7 +119,8 @@ impl LogView {
         newest.min(self.anchor.position.index)
     }
 
-    /// The first position of each run of equal terms from `first` to `last`, added to the empty buffer `runs`.
+    /// Fills the empty buffer `runs` with the position of the first entry of each term between `first` and `last`, and
+    /// returns it.
     pub(crate) fn runs(&self, first: LogIndex, last: LogIndex, mut runs: Vec<Position>) -> Vec<Position> {
         if last < first {
             return runs;
@@ -127,7 +131,7 @@ impl LogView {
         runs
     }
 
-    /// Adds the next entries.
+    /// Appends entries, which must directly follow the last one.
     pub(crate) fn append(&mut self, heads: &[EntryMetadata]) {
         let Some(newest) = heads.last() else { return };
         let mut previous = self.last.position;
@@ -171,7 +175,7 @@ impl LogView {
         }
     }
 
-    /// The entries up to and including `point` are gone from the log.
+    /// Records that the entries up to and including `point` have been compacted.
     pub(crate) fn compact(&mut self, point: PositionWithDigest) {
         assert!(self.anchor.position.index < point.position.index, "the compaction index must increase");
         assert!(point.position.index <= self.last_index(), "the compaction point must be in the log");
@@ -186,7 +190,7 @@ impl LogView {
         );
     }
 
-    /// A snapshot of all entries up to `point` replaces the log.
+    /// Resets the log to an empty one that starts after `point`, the last entry of an installed snapshot.
     pub(crate) fn reset(&mut self, point: PositionWithDigest) {
         *self = Self::new(point, point, Vec::new(), &[], self.tail_entries_max);
     }

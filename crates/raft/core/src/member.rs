@@ -1,7 +1,7 @@
 //! The state that all roles share: term and vote, log, configuration, and outgoing messages.
 //!
 //! No role may break the rules of this file: the term never decreases, a vote is forgotten only when the term grows,
-//! the commit index never decreases, and no message that names a term is sent before that term is durable.
+//! the commit index never decreases, and no message that contains a term is sent before that term is durable.
 
 use alloc::vec::Vec;
 
@@ -40,21 +40,22 @@ pub(crate) struct MemberState {
     pub(crate) outbox: Outbox,
     /// Set while this member must not campaign, because it could not commit as a leader.
     pub(crate) abstention: Option<ElectionAbstention>,
-    /// Set while the log lacks entries that were lost at its end: this member gives no vote and doesn't campaign.
+    /// Set while this member is recovering entries lost from the end of its log. Meanwhile it neither votes nor
+    /// campaigns.
     pub(crate) recovery: Option<LostTailRecovery>,
-    /// Every member is known to hold the log durably up to here.
+    /// The highest index known to be durable on every member.
     pub(crate) held_by_all: LogIndex,
     hard_state: HardState,
     commit_index: LogIndex,
     /// The last entry that the state machine has applied; at most `handed_out`.
     applied_index: LogIndex,
-    /// The last entry handed out to be applied; at most `commit_index`.
+    /// The last index given to the driver to apply; at most `commit_index`.
     handed_out: LogIndex,
-    /// The last entry up to which appends from this term's leader have proved, since this member started, that the logs
-    /// match. An index alone proves no match: after a lost write, a disk may hold other entries than the acknowledged
-    /// ones.
+    /// The highest index up to which appends from the current leader have confirmed, since this member started, that
+    /// the two logs match. An index from the leader alone doesn't prove that: after a lost write, the disk may contain
+    /// other entries than the acknowledged ones.
     pub(crate) proven: LogIndex,
-    /// The last campaign begun.
+    /// The id of this member's latest election attempt.
     campaign: CampaignId,
     disk: DiskState,
 }
@@ -69,9 +70,9 @@ enum DiskState {
 /// The outcome of installing a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SnapshotInstallOutcome {
-    /// The log begins after the snapshot.
+    /// The snapshot replaced the log, which now begins after it.
     Installed,
-    /// The log covers the snapshot.
+    /// The snapshot wasn't needed: the log already includes its last entry.
     Unneeded,
 }
 
@@ -141,7 +142,7 @@ impl MemberState {
         self.memberships.current()
     }
 
-    /// The entry with the active configuration.
+    /// Returns the index of the log entry that contains the active configuration.
     pub(crate) fn membership_index(&self) -> LogIndex {
         self.memberships.current_index()
     }
@@ -160,20 +161,20 @@ impl MemberState {
         self.membership().is_voter(self.id)
     }
 
-    /// Entries in the log that are not known to be committed.
+    /// Returns the number of log entries that aren't known to be committed.
     pub(crate) const fn uncommitted_entries(&self) -> u64 {
         self.log.last_index().since(self.commit_index)
     }
 
-    /// How far the log may be compacted.
+    /// Returns the highest index up to which the log may be compacted.
     pub(crate) fn compactable_through(&self) -> LogIndex {
         self.applied_index
     }
 }
 
-/// Timeouts: as long as the measured delays require, never shorter than configured.
+/// Timeouts. They grow with the measured delays, and are never shorter than configured.
 impl MemberState {
-    /// One unit of time passed, in any role.
+    /// Advances the response and disk time measurements by one tick. Called in every role.
     pub(crate) fn tick(&mut self) {
         if self.election_timing.tick() {
             self.update_election_timing();
@@ -185,7 +186,7 @@ impl MemberState {
         self.election_timing.has_just_decayed()
     }
 
-    /// How long `node` takes to respond as a voter.
+    /// Returns the estimated response time of the voter `node`.
     pub(crate) fn response_time_of(&self, node: NodeId) -> DecayingEstimate {
         self.election_timing.response_time_of(node)
     }
@@ -195,12 +196,13 @@ impl MemberState {
         self.clock.longest()
     }
 
-    /// How long the disk may take for a batch.
+    /// Returns how many ticks a persist batch may take before the disk counts as stalled.
     pub(crate) fn storage_ticks_max(&self) -> u32 {
         self.options().election_ticks_max.max(self.election_timing.late_write_ticks())
     }
 
-    /// How long a leader may fail to commit: long enough for at least two elections.
+    /// Returns how many ticks a leader may go without committing before it counts as stalled; at least two election
+    /// timeouts.
     pub(crate) fn commit_stall_ticks(&self) -> u32 {
         self.options().commit_stall_ticks.max(self.election_ticks_max().saturating_mul(2).saturating_add(1))
     }
@@ -227,7 +229,7 @@ impl MemberState {
         }
     }
 
-    /// A campaign ended undecided, without responses from the `silent` members.
+    /// Records that a campaign timed out, and forgets the response times of the `silent` members, which may be down.
     pub(crate) fn campaign_failed(&mut self, silent: impl Fn(NodeId) -> bool) {
         self.election_timing.forget(silent);
         self.update_election_timing();
@@ -239,7 +241,7 @@ impl MemberState {
     }
 }
 
-/// Messages: a message that names a term is never sent before the term is durable.
+/// Sending messages. A message that contains a term is never sent before that term is durable.
 impl MemberState {
     /// Sends `message` as soon as the current term and vote are durable, which they nearly always are already.
     pub(crate) fn send(&mut self, to: NodeId, message: Message) {
@@ -249,7 +251,7 @@ impl MemberState {
         }
     }
 
-    /// Sends `message`, which vouches for the log up to `index`, once those entries and the current term are durable.
+    /// Sends `message`, which acknowledges the log up to `index`, once those entries and the current term are durable.
     pub(crate) fn send_when_durable(&mut self, index: LogIndex, to: NodeId, message: Message) {
         assert!(index <= self.log.last_index(), "only entries in the log can be acknowledged");
         let entry = self.durability.entry_waits_for(index);
@@ -274,8 +276,8 @@ impl MemberState {
         self.durability.change_hard_state();
     }
 
-    /// Leaves the last term in which this member may have acknowledged entries that the log has lost. Fails with the
-    /// loss if recovery is impossible, because no leader can be elected without this member.
+    /// Starts recovering from a lost log tail by moving past the last term in which this member may have acknowledged
+    /// the lost entries. Fails if recovery is impossible, because no leader can be elected without this member.
     pub(crate) fn begin_recovery(&mut self) -> Result<(), LostLogTail> {
         let Some(recovery) = self.recovery.filter(|recovery| recovery.is_in_its_term(self.term())) else {
             return Ok(());
@@ -287,7 +289,7 @@ impl MemberState {
         Ok(())
     }
 
-    /// The next term, unless terms are used up.
+    /// Returns the next term, or `None` if the term counter would overflow.
     pub(crate) fn next_term(&self) -> Option<Term> {
         let next = self.term().next();
         (self.term() < next).then_some(next)
@@ -302,7 +304,7 @@ impl MemberState {
         may_be_needed && self.disk == DiskState::Moving && !held_back && self.next_term().is_some()
     }
 
-    /// Whether this member may vote: only with a log that holds all acknowledged entries.
+    /// Whether this member may vote. It may not while its log is missing entries that it had acknowledged.
     fn may_vote(&self) -> bool {
         self.recovery.is_none()
     }
@@ -328,7 +330,7 @@ impl MemberState {
         let voted_for = self.hard_state.voted_for;
         let free_now = request.term == self.term() && voted_for.is_none_or(|candidate| candidate == from);
         let free = match request.ballot {
-            // Thesis 9.6: a pre-vote is granted like a vote in that term, and changes no state.
+            // Thesis 9.6: grant a pre-vote if a real vote in the requested term would be granted, but change no state.
             ElectionPhase::PreVote => self.term() < request.term || free_now,
             ElectionPhase::Vote => free_now,
         };
@@ -391,7 +393,7 @@ impl MemberState {
             let EntryKind::Membership(membership) = &head.kind else { continue };
             let known = self.memberships.current();
             if membership.members().any(|(node, _)| known.incarnation(node).is_none()) {
-                // The new member holds no entry yet.
+                // A member was added, and it has no entries yet, so no index is durable on all members.
                 self.held_by_all = LogIndex::ZERO;
             }
             self.election_timing.forget(|node| !membership.is_voter(node));
@@ -423,7 +425,7 @@ impl MemberState {
         self.abstention.take_if(|pledge| pledge.is_settled(&self.log, index));
     }
 
-    /// The state machine has applied up to `index`.
+    /// Records that the state machine has applied all entries up to `index`.
     pub(crate) fn applied(&mut self, index: LogIndex) {
         if self.handed_out < index {
             return self.alarm(ConsensusAlarm::DriverOverreached { claimed: index, allowed: self.handed_out });
@@ -431,7 +433,7 @@ impl MemberState {
         self.applied_index = self.applied_index.max(index);
     }
 
-    /// The log was compacted up to `point`.
+    /// Records that the driver has compacted the log up to `point`.
     pub(crate) fn compacted(&mut self, point: PositionWithDigest) {
         let index = point.position.index;
         if index <= self.log.anchor().position.index {
@@ -447,8 +449,8 @@ impl MemberState {
         }
     }
 
-    /// Whether the log covers `point`, which is committed. If the log holds the entry, the commit index advances to
-    /// `point`.
+    /// Whether this member already has the committed entry at `point`, in its log or compacted. If the log contains the
+    /// entry, this also advances the commit index to it.
     pub(crate) fn covers(
         &mut self,
         from: NodeId,
@@ -490,7 +492,7 @@ impl MemberState {
 
 /// The disk, and effects that wait for durability.
 impl MemberState {
-    /// A persist batch is durable.
+    /// Records that the receipt's persist batch, and all earlier ones, are durable.
     pub(crate) fn persisted(&mut self, receipt: PersistReceipt) {
         match self.durability.confirm(receipt) {
             Ok(()) => {
@@ -534,7 +536,8 @@ impl MemberState {
         Some(PersistBatch { ticket, reset, hard_state, truncate_from, heads })
     }
 
-    /// Newly committed entries that are durable here, so that no unpersisted entry is ever applied.
+    /// Takes the range of newly committed entries to apply. It includes only locally durable entries, so that no
+    /// unpersisted entry is ever applied.
     pub(crate) fn take_committed(&mut self) -> Option<CommittedRange> {
         let last = self.commit_index.min(self.durability.durable_index());
         if last <= self.handed_out {

@@ -1,7 +1,7 @@
 //! The active configuration: the newest in the log, committed or not (thesis 4.1).
 //!
-//! Uncommitted configurations are kept by index, so that a truncation restores the previous one. Of the configurations
-//! before the committed one, only the removed members are known, as long as the log shows the removals.
+//! Uncommitted configurations are kept by index, so that a truncation restores the previous one. Older configurations
+//! aren't kept, but the members that they removed are remembered until those entries are compacted.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -13,9 +13,10 @@ pub(crate) struct MembershipHistory {
     /// The newest committed configuration.
     committed: Membership,
     committed_index: LogIndex,
-    /// Later configurations, ascending.
+    /// The uncommitted configurations with their log indexes, in ascending order.
     later: Vec<(LogIndex, Membership)>,
-    /// Former members that `committed` lacks, each with the index of its removal, which is still in the log.
+    /// Removed members that are no longer in `committed`, each with the index of its removal. Kept until that entry is
+    /// compacted.
     gone: BTreeMap<NodeId, LogIndex>,
 }
 
@@ -24,7 +25,8 @@ impl MembershipHistory {
         Self { committed, committed_index, later: Vec::new(), gone: BTreeMap::new() }
     }
 
-    /// A history that continues from the log's `earlier` configurations, which must be in order.
+    /// Creates a history that starts at `committed`, and remembers the members removed since the log's `earlier`
+    /// configurations, which must be in log order.
     pub(crate) fn after(earlier: &[(LogIndex, Membership)], committed: Membership, committed_index: LogIndex) -> Self {
         let mut history = Self::new(committed, committed_index);
         let last = (history.committed_index, history.committed.clone());
@@ -44,13 +46,12 @@ impl MembershipHistory {
         core::iter::once(&self.committed).chain(self.later.iter().map(|(_, membership)| membership))
     }
 
-    /// Whether an entry that can't be rolled back removed `node`.
+    /// Whether the removal of `node` is committed.
     pub(crate) fn has_removed(&self, node: NodeId) -> bool {
         self.committed.is_removed(node)
     }
 
-    /// The members of earlier configurations in the log that the active configuration lacks, and the entry of the
-    /// removal.
+    /// Returns the members that configurations still in the log have removed, each with the index of its removal.
     pub(crate) fn departed(&self) -> BTreeMap<NodeId, LogIndex> {
         let mut departed = self.gone.clone();
         let mut before = &self.committed;
@@ -61,7 +62,7 @@ impl MembershipHistory {
         departed
     }
 
-    /// The entry with the active configuration; zero if it is the initial configuration.
+    /// Returns the log index of the active configuration; zero if it is the initial configuration.
     pub(crate) fn current_index(&self) -> LogIndex {
         self.later.last().map_or(self.committed_index, |(index, _)| *index)
     }
@@ -76,7 +77,7 @@ impl MembershipHistory {
         self.later.retain(|(at, _)| *at < index);
     }
 
-    /// A snapshot replaces the log: only the snapshot's configuration is known.
+    /// Resets the history to the configuration of a snapshot that has replaced the log.
     pub(crate) fn reset(&mut self, committed: Membership, index: LogIndex) {
         *self = Self::new(committed, index);
     }
@@ -101,7 +102,8 @@ impl MembershipHistory {
 ///
 /// Voters that vanish without a joint configuration were removed by a forced recovery, and are left out: the member
 /// that continues alone must not lead them, since their logs may hold committed entries that its own log lacks. Where a
-/// forced recovery would look like the end of a joint configuration, the recovery uses up an unused id.
+/// forced recovery would look like the end of a joint configuration, the recovery marks an unused id as removed, so
+/// that the two can be told apart.
 fn gone(before: &Membership, at: LogIndex, after: &Membership) -> impl Iterator<Item = (NodeId, LogIndex)> {
     let is_forced = Some(before.next_id()) <= after.removed_through;
     let in_order = !is_forced && (after.voters == before.voters || after.outgoing == before.voters);

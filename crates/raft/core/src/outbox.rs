@@ -29,7 +29,8 @@ pub(crate) struct Outbox {
     pub(crate) recovered: Option<LostLogTail>,
     pub(crate) alarms: Vec<ConsensusAlarm>,
     pub(crate) term_buffers: TermBufferPool,
-    /// Sealed messages. A message waits here until its batch is handed out.
+    /// Messages that may be sent only once a persist batch is durable. Each stays here until its batch is given to the
+    /// driver.
     sealed: Vec<MessageAwaitingPersist>,
 }
 
@@ -38,8 +39,9 @@ impl Outbox {
         self.messages.push(OutgoingMessage { to, message });
     }
 
-    /// Sends `message` once batch `number` is durable. `issued` is the last batch handed out: messages for a later
-    /// batch may wait long, so a newer message replaces an older message that it makes pointless.
+    /// Queues `message` to be sent once persist batch `number` is durable. `issued` is the last batch given to the
+    /// driver. Messages for a later batch may wait a long time, so queued messages that the new one supersedes are
+    /// dropped.
     pub(crate) fn seal(
         &mut self,
         group: GroupId,
@@ -54,7 +56,8 @@ impl Outbox {
         self.sealed.push(MessageAwaitingPersist::new(group, number, to, message));
     }
 
-    /// Whether no effect can be handed out yet. Sealed messages wait for the first batch after `issued`.
+    /// Whether there is no effect to return to the driver yet. Messages that wait for a persist batch after `issued`
+    /// aren't due.
     pub(crate) fn has_nothing_due(&self, issued: PersistBatchNumber) -> bool {
         let Self {
             messages,
@@ -87,7 +90,7 @@ impl Outbox {
             && sealed.iter().all(|sealed| issued < sealed.number())
     }
 
-    /// Moves the effects that are due into `ready`, in exchange for its buffers.
+    /// Moves the effects that are due into `ready`, and takes its emptied buffers for reuse.
     pub(crate) fn hand_out(&mut self, issued: PersistBatchNumber, ready: &mut Ready) {
         exchange(&mut self.messages, &mut ready.messages);
         exchange(&mut self.appends, &mut ready.appends);
@@ -110,11 +113,11 @@ impl Outbox {
     }
 }
 
-/// Whether the newer message makes the older message dispensable. To lose a useful message costs time, never safety:
-/// networks lose messages too.
+/// Whether `newer` makes the queued message `older` unnecessary. Wrongly dropping a message costs time but never
+/// safety, since networks lose messages too.
 fn supersedes(to: NodeId, newer: &Message, older_to: NodeId, older: &Message) -> bool {
-    // A receiver would drop the older message, or soon learn of the later term. A pre-vote is different: no member is
-    // in its term yet.
+    // A message of an older term is obsolete: its receiver would drop it, or soon learn of the newer term. That doesn't
+    // apply if `newer` is a pre-vote, whose term no member has entered yet.
     if older.term() < newer.term() && !is_pre_vote(newer) {
         return true;
     }

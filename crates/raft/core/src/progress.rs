@@ -1,7 +1,8 @@
 //! The progress of one follower, as known to the leader, and the next entries to send (thesis 10.2; etcd's Progress).
 //!
-//! Every range belongs to a stream. A return to probing begins another stream. Conflicts reported for an earlier stream
-//! are out of date, but acknowledgements for an earlier stream still count.
+//! Every append belongs to a stream, which is one numbered replication attempt. Each return to probing starts a new
+//! stream. Conflicts reported for an earlier stream are out of date, but acknowledgements for an earlier stream still
+//! count.
 //!
 //! **Why a late acknowledgement counts.** Within a term, a leader only appends to the log (Raft paper, section 5.3),
 //! and a follower drops entries only where the logs differ. So a follower that held the leader's log up to an entry
@@ -35,55 +36,59 @@ pub(crate) struct FollowerProgress {
     match_index: LogIndex,
     next_index: LogIndex,
     stream: ReplicationStreamEpoch,
-    /// The last entry sent in this stream; at least `match_index`.
+    /// The last index sent in the current replication stream; at least `match_index`.
     sent_through: LogIndex,
-    /// The last entry sent in any stream: the follower can't have matched more.
+    /// The highest index ever sent to the follower in this term. A valid acknowledgement can't exceed it.
     sent_ever: LogIndex,
     inflight: InflightAppends,
     fill_state: AppendFillState,
-    /// The last round that the follower responded to.
+    /// The latest heartbeat round that the follower has responded to.
     acknowledged_round: ReadRound,
-    /// The last round begun.
+    /// The latest heartbeat round sent to the follower.
     begun_round: ReadRound,
     /// Heartbeats up to this round were queued behind a slow append, so their replies don't show that anything is lost.
     delayed_round: ReadRound,
-    /// Whether a large message has progressed since the last reply to a heartbeat.
+    /// Whether a large message to or from the follower has made progress since the last heartbeat response.
     is_link_busy: bool,
     wait: AckWait,
-    /// How long the slowest acknowledgements took lately.
+    /// An estimate of the follower's slowest recent acknowledgement times. The resend timeout is based on it.
     acknowledged: DecayingEstimate,
-    /// Whether the next acknowledgement decays the estimate. This way the estimate decays with time, not with the
-    /// number of fast acknowledgements, and doesn't decay while none arrives.
+    /// Whether the next acknowledgement should decay the `acknowledged` estimate. It is set periodically, so the
+    /// estimate decays with time rather than with the number of fast acknowledgements, and not at all while none
+    /// arrives.
     is_fading: bool,
-    /// An unacknowledged entry: the stream, the index, and the ticks since sending.
+    /// The unacknowledged entry used to measure acknowledgement time: its stream, its index, and the ticks since it was
+    /// sent.
     timed_entry: Option<(ReplicationStreamEpoch, LogIndex, u32)>,
-    /// A heartbeat that has no response yet, and the ticks since sending.
+    /// The heartbeat used to measure round-trip time: its round, and the ticks since it was sent.
     timed_round: Option<(ReadRound, u32)>,
-    /// The round of a heartbeat, and an entry that the follower was known to hold then: the response must not report
-    /// that entry as missing.
+    /// A heartbeat round, and the follower's match index when it was sent. If the response reports a lower durable
+    /// index, the follower has lost data.
     must_still_hold: Option<(ReadRound, LogIndex)>,
     /// Ticks since the leader last heard from the follower.
     silent_ticks: u32,
-    /// Ticks since the follower was last up to date, made progress, or had a valid reason not to.
+    /// How long the follower has been behind without making progress, in ticks. Waiting for a payload, a snapshot or a
+    /// busy link doesn't count.
     frozen_ticks: u32,
     freeze: FrozenFollowerAlarmState,
-    /// The entry that the follower holds back until its payload is durable.
+    /// The index of the first entry that the follower is delaying until it has stored the entry's payload.
     waiting_for: Option<LogIndex>,
     /// The last commit index sent to the follower.
     told_commit: LogIndex,
 }
 
-/// The wait for an acknowledgement, since an idle follower was sent an append or the last acknowledgement came.
+/// Tracks how long the leader has waited for a follower's acknowledgement, to detect a lost append. Restarts with each
+/// acknowledgement, and when an idle follower is sent an append.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 struct AckWait {
     /// Heartbeats up to this round were sent before the wait began, so their responses say nothing about the append.
     after: ReadRound,
-    /// The number of responses to later heartbeats.
+    /// The number of responses received to heartbeats of rounds later than `after`.
     responses: u32,
     ticks: u32,
 }
 
-/// Streams start at 1: no leader uses stream zero.
+/// The id of the first replication stream to a follower. Zero is reserved for replies to a leader of an earlier term.
 const FIRST_STREAM: ReplicationStreamEpoch = ReplicationStreamEpoch(1);
 
 /// An append counts as lost after responses to this many later heartbeats without an acknowledgement. The first
@@ -109,15 +114,15 @@ enum ProbeWait {
     ForSignOfLife,
 }
 
-/// Whether an alarm has reported the follower as frozen.
+/// Whether the `FollowerFrozen` alarm has already been raised for the follower's current lack of progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum FrozenFollowerAlarmState {
     Untold,
     Told,
 }
 
-/// Whether the driver is filling a range: at most one per follower at a time, since only the driver knows how much
-/// fits.
+/// Whether the driver is building an append for this follower. Only one is requested at a time, since only the driver
+/// knows how many entries fit, and thus where the next one starts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum AppendFillState {
     None,
@@ -137,7 +142,7 @@ pub(crate) enum ProgressDiagnosis {
     Frozen,
 }
 
-/// The leader's state, from which ranges are made.
+/// The parts of the leader's state that are needed to build an `AppendRange`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LeaderView<'a> {
     pub(crate) term: Term,
@@ -148,14 +153,14 @@ pub(crate) struct LeaderView<'a> {
     pub(crate) config: &'a Config,
 }
 
-/// The entries to be sent next are compacted here.
+/// The entries that the follower needs next have been compacted, so it needs a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SnapshotNeededError;
 
 impl FollowerProgress {
     /// The initial progress of a follower, which starts by probing at the end of the log (Raft paper, section 5.3).
     ///
-    /// `response` is how long the follower took to respond as a voter.
+    /// `response` is the follower's measured response time, used as the first estimate of its acknowledgement time.
     pub(crate) fn new(last: LogIndex, response: DecayingEstimate) -> Self {
         Self {
             state: ReplicationState::Probe(ProbeWait::None),
@@ -197,7 +202,7 @@ impl FollowerProgress {
         matches!(self.state, ReplicationState::Fenced)
     }
 
-    /// The stream in which a snapshot is offered, if any.
+    /// Returns the current replication stream id if the follower is being offered a snapshot.
     pub(crate) fn snapshot_stream(&self) -> Option<ReplicationStreamEpoch> {
         (self.state == ReplicationState::Snapshot).then_some(self.stream)
     }
@@ -207,7 +212,7 @@ impl FollowerProgress {
         self.state == ReplicationState::Replicate && index <= self.match_index
     }
 
-    /// Whether the last commit index sent to the follower covers `index`.
+    /// Whether the last commit index sent to the follower is at least `index`.
     pub(crate) fn knows_commit(&self, index: LogIndex) -> bool {
         index <= self.told_commit
     }
@@ -217,12 +222,13 @@ impl FollowerProgress {
         self.silent_ticks < ticks && !self.is_fenced()
     }
 
-    /// Whether heartbeats or their replies wait behind a large message that has progressed within `ticks`.
+    /// Whether heartbeats or their responses are queued behind a large message that has made progress within the last
+    /// `ticks` ticks.
     pub(crate) const fn waits_for_link(&self, ticks: u32) -> bool {
         self.is_link_busy && self.is_heard_within(ticks)
     }
 
-    /// A large message to or from the follower has progressed.
+    /// Records that a large message to or from the follower has made progress, which shows that the follower is alive.
     pub(crate) fn in_transit(&mut self, transit: MessageTransitProgress) {
         self.silent_ticks = 0;
         self.is_link_busy = true;
@@ -232,8 +238,8 @@ impl FollowerProgress {
         }
     }
 
-    /// Counts a tick; durations are measured up to `measured_max`. Reports, once, a follower that responds but has made
-    /// no progress for `timeout` ticks.
+    /// Advances the follower's timers by one tick, capping latency samples at `measured_max`. Reports, once, a follower
+    /// that responds but has made no progress for `timeout` ticks.
     pub(crate) fn tick(&mut self, last: LogIndex, timeout: u32, measured_max: u32) -> ProgressDiagnosis {
         if let Some((_, _, ticks)) = &mut self.timed_entry {
             *ticks = (*ticks + 1).min(measured_max);
@@ -241,7 +247,7 @@ impl FollowerProgress {
         if let Some((_, ticks)) = &mut self.timed_round {
             *ticks = (*ticks + 1).min(measured_max);
         }
-        // The acknowledgement timeout may exceed `measured_max`.
+        // Cap this timer at twice `measured_max`, since the acknowledgement timeout can be 1.5 times that.
         self.wait.ticks = (self.wait.ticks + 1).min(measured_max.saturating_mul(2));
         self.silent_ticks = self.silent_ticks.saturating_add(1);
         let behind = self.match_index < last && self.waiting_for.is_none();
@@ -259,12 +265,14 @@ impl FollowerProgress {
         ProgressDiagnosis::Frozen
     }
 
-    /// Allows the estimate to decay, since a slow follower may have become fast.
+    /// Lets the next acknowledgement decay the acknowledgement time estimate, since a slow follower may have become
+    /// fast.
     pub(crate) const fn decay(&mut self) {
         self.is_fading = true;
     }
 
-    /// The commit index for the heartbeat of `round`: never more than the follower has proved to hold.
+    /// Records that the heartbeat of `round` is being sent, and returns the commit index to put in it: at most the
+    /// follower's match index.
     pub(crate) fn heartbeat_commit(&mut self, round: ReadRound, commit_index: LogIndex) -> LogIndex {
         self.begun_round = round;
         self.timed_round.get_or_insert((round, 0));
@@ -274,20 +282,20 @@ impl FollowerProgress {
         self.repeated_commit(commit_index)
     }
 
-    /// The commit index for a heartbeat that repeats a round. Its response can't be distinguished from an earlier
-    /// response in that round, so `must_still_hold` isn't set.
+    /// Returns the commit index for an extra heartbeat that reuses the current round number. Its response can't be
+    /// distinguished from an earlier response in that round, so `must_still_hold` isn't set.
     pub(crate) fn repeated_commit(&mut self, commit_index: LogIndex) -> LogIndex {
         self.told_commit = commit_index.min(self.match_index);
         self.told_commit
     }
 
-    /// Whether the follower could be sent a newer commit index than any message in flight announces.
+    /// Whether the follower needs an extra heartbeat to learn a newer commit index than it has been sent so far.
     pub(crate) fn misses_commit(&self, commit_index: LogIndex) -> bool {
         let idle = self.state == ReplicationState::Replicate && self.fill_state == AppendFillState::None;
         idle && self.told_commit < commit_index.min(self.match_index)
     }
 
-    /// The next range to send, if any may be sent now.
+    /// Returns the next range of entries to send to the follower, or `None` if nothing may be sent now.
     pub(crate) fn next_range(
         &mut self,
         to: NodeId,
@@ -351,7 +359,8 @@ impl FollowerProgress {
         if self.inflight.is_empty() {
             self.await_acknowledgement();
         }
-        // Meanwhile the follower may have acknowledged as much in an earlier stream.
+        // Count the append as in flight only if it has unacknowledged entries: a late acknowledgement for an earlier
+        // stream may already cover them.
         if self.match_index.max(prev) < sent.last {
             self.inflight.push(sent.last, sent.bytes);
             self.timed_entry.get_or_insert((self.stream, sent.last, 0));
@@ -400,7 +409,8 @@ impl FollowerProgress {
             self.frozen_ticks = 0;
             self.freeze = FrozenFollowerAlarmState::Untold;
         }
-        // After a resend, an acknowledgement doesn't show how long the first attempt took.
+        // Sample the acknowledgement time only if the entry was acknowledged in the stream in which it was timed. After
+        // a resend, the time of the first attempt is unknown.
         if let Some((timed, _, ticks)) = self.timed_entry.take_if(|(_, entry, _)| *entry <= match_index)
             && timed == stream
         {
@@ -414,8 +424,8 @@ impl FollowerProgress {
         self.next_index = self.next_index.max(self.match_index.next());
         self.inflight.free_through(self.match_index);
         self.await_acknowledgement();
-        // A response from before the connection broke doesn't show that the follower is still alive, so `ForSignOfLife`
-        // stays.
+        // Switch from probing to replication, except in `ForSignOfLife`: this acknowledgement may predate the broken
+        // connection, so it doesn't show that the follower is still alive.
         if matches!(self.state, ReplicationState::Probe(ProbeWait::None | ProbeWait::ForResponse)) {
             self.state = ReplicationState::Replicate;
             // The follower may accept the first part of an append while it waits for the payloads of the rest. So treat
@@ -451,8 +461,9 @@ impl FollowerProgress {
         }
     }
 
-    /// The follower durably covers all entries up to `last`, by a snapshot or otherwise. Replication continues after
-    /// `last` if this log holds that entry or begins directly after.
+    /// Handles the follower's response to a snapshot offer: it durably has all entries up to `last`, from a snapshot or
+    /// otherwise. Replication continues after `last` if the leader's log contains that entry or begins directly after
+    /// it.
     pub(crate) fn installed(&mut self, stream: ReplicationStreamEpoch, last: Position, log: &LogView) {
         self.silent_ticks = 0;
         if self.snapshot_stream() == Some(stream) && log.term_at(last.index) == Some(last.term) {
@@ -461,7 +472,7 @@ impl FollowerProgress {
         }
     }
 
-    /// The round-trip time of the timed heartbeat, if a response for `round` acknowledges that heartbeat.
+    /// Returns the round-trip time in ticks, if a response to `round` completes the current heartbeat measurement.
     pub(crate) fn round_trip(&mut self, round: ReadRound) -> Option<u32> {
         self.timed_round.take_if(|(timed, _)| *timed <= round).map(|(_, ticks)| ticks)
     }
@@ -483,8 +494,9 @@ impl FollowerProgress {
                 return self.fence(reply.last_durable);
             }
         }
-        // The awaited payload may have been deleted since, on all members: a snapshot names the payloads that still
-        // exist.
+        // If the follower awaits the payload of an entry that the leader has compacted, probe again, which leads to a
+        // snapshot. The payload may have been deleted on all members by now, and a snapshot lists only payloads that
+        // still exist.
         let has_sent =
             matches!(self.state, ReplicationState::Replicate | ReplicationState::Probe(ProbeWait::ForResponse));
         if has_sent && self.waiting_for.is_some_and(|index| index <= log.anchor().position.index) {
@@ -513,7 +525,8 @@ impl FollowerProgress {
         ProgressDiagnosis::Nothing
     }
 
-    /// A message to the follower was dropped. Probe at the next sign of life, not before: the follower may be down.
+    /// Records that a message to the follower was dropped. The follower may be down, so probing resumes only after its
+    /// next heartbeat response.
     pub(crate) fn unreachable(&mut self) {
         if matches!(self.state, ReplicationState::Probe(_) | ReplicationState::Replicate) {
             self.probe();
@@ -522,9 +535,9 @@ impl FollowerProgress {
         }
     }
 
-    /// Begins another stream at the first entry not known to match.
+    /// Returns to probing, in a new replication stream, from the first entry that isn't known to match.
     fn probe(&mut self) {
-        // A leader that never learned where the logs agree continues from the last probe.
+        // If no matching entry is known yet, leave `next_index` where the last probe put it.
         if self.match_index > LogIndex::ZERO {
             self.next_index = self.match_index.next();
         }
@@ -562,18 +575,18 @@ impl FollowerProgress {
     }
 }
 
-/// The next entry to send after a conflict at `prev_index`: at most about one probe for each term in which the logs
-/// differ (Raft paper, end of section 5.3).
+/// Returns the next index to send after a conflict at `prev_index`. It skips whole terms, so about one probe is needed
+/// per term in which the logs differ (Raft paper, end of section 5.3).
 fn next_probe(prev_index: LogIndex, hint: ConflictHint, log: &LogView) -> LogIndex {
     let Some(their_term) = hint.term else {
-        // The follower's log is too short: its last entry is the latest candidate, if this log has a run of that term
-        // at that index.
+        // The follower's log is too short. Continue after its last entry, or earlier if the leader's entry at that
+        // index has a later term.
         let candidate = hint.last.index.min(prev_index.previous());
         let ours = log.newest_within(candidate, hint.last.term);
         return ours.next();
     };
-    // The newest entry of this log before the conflict whose term is at most the follower's: all later entries differ
-    // for certain.
+    // Find the leader's newest entry before the conflict whose term is at most the follower's: all later entries
+    // certainly differ.
     let ours = log.newest_within(prev_index.previous(), their_term);
     if log.term_at(ours) == Some(their_term) { ours.next() } else { hint.first_index.min(ours.next()) }
 }

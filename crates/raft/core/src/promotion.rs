@@ -1,4 +1,4 @@
-//! When a learner may become a voter.
+//! Decides whether a learner has caught up enough to be promoted to voter.
 
 use blockraft_types::{LogIndex, Membership, MembershipChangeRefusal, NodeId};
 

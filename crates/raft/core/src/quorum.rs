@@ -1,4 +1,5 @@
-//! Majorities of a configuration, joint or not: sort the voters' values, take the middle.
+//! Quorum calculations for simple and joint configurations. The value that a majority has reached is the median of the
+//! voters' values.
 //!
 //! Learners and non-members never count. A joint configuration needs a majority of both halves, the old and the new
 //! voters (Raft paper, section 6).
@@ -27,19 +28,22 @@ impl<'a> VoterSet<'a> {
         Self { membership }
     }
 
-    /// The greatest value that a majority of each half has reached; `None` without voters.
+    /// Returns the greatest value that a majority of the voters has reached, in a joint configuration both of the old
+    /// and of the new voters; `None` without voters.
     pub(crate) fn reached<T: Ord + Copy>(&self, value: impl Fn(NodeId) -> T) -> Option<T> {
         let incoming = middle(self.membership.voters.keys().map(|&node| value(node)))?;
         let outgoing = middle(self.membership.outgoing.keys().map(|&node| value(node)));
         Some(outgoing.map_or(incoming, |outgoing| incoming.min(outgoing)))
     }
 
-    /// Whether a majority of each half agrees.
+    /// Whether `says_yes` is true for a majority of the voters; in a joint configuration, both of the old and of the
+    /// new voters.
     pub(crate) fn agrees(&self, says_yes: impl Fn(NodeId) -> bool) -> bool {
         self.reached(says_yes) == Some(true)
     }
 
-    /// The state of an election in which every voter has granted, refused, or not responded yet.
+    /// Returns whether an election is won, lost or still open. `verdict` gives each voter's response, or `None` if it
+    /// hasn't responded yet.
     pub(crate) fn tally(&self, verdict: impl Fn(NodeId) -> Option<VoteVerdict>) -> VoteTally {
         if self.agrees(|node| verdict(node) == Some(VoteVerdict::Granted)) {
             return VoteTally::Won;
@@ -69,7 +73,7 @@ fn middle<T: Ord + Copy>(values: impl ExactSizeIterator<Item = T>) -> Option<T> 
     *sorted.get(at)?
 }
 
-/// Voters whose values are sorted on the stack; a group seldom has more.
+/// The maximum number of voters for which a majority is computed without a heap allocation. A group seldom has more.
 const VOTERS_WITHOUT_ALLOCATION: usize = 8;
 
 #[cfg(test)]

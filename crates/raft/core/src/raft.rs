@@ -51,7 +51,7 @@ pub struct Raft {
     told_membership: ActiveMembership,
 }
 
-/// Every role has a state of its own. Learners are followers, pre-candidates are candidates.
+/// The role-specific state. Learners use the follower state, and pre-candidates the candidate state.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum RoleState {
     Follower(Follower),
@@ -73,8 +73,8 @@ impl Raft {
         let RestoredState { id, group, hard_state, anchor, last, terms, applied, tail, lost_tail, .. } = restored;
         let log = LogView::new(anchor, last, terms, &tail, config.options().uncommitted_entries_max);
         let mut durability = PersistTracker::new(config, group, last.position.index);
-        // A snapshot becomes durable before the term in which it came. Then only the anchor shows the term, and the
-        // disk still needs the hard state.
+        // A snapshot can become durable before its term does. After a crash in between, the restored term comes only
+        // from the snapshot, so persist the hard state now.
         if hard_state.voted_for.is_none()
             && Term::default() < hard_state.term
             && hard_state.term == anchor.position.term
@@ -92,7 +92,7 @@ impl Raft {
         Ok(Self { member, role, told_state, told_membership })
     }
 
-    /// Takes an input.
+    /// Processes one input.
     ///
     /// `step` cannot fail: an unsuitable input is dropped, refused, or reported as a [`ConsensusAlarm`]. No effect is performed
     /// before [`take_ready`](Self::take_ready).
@@ -143,7 +143,7 @@ impl Raft {
         }
     }
 
-    /// Takes an [`Input::Propose`] with borrowed heads, which saves the caller an allocation.
+    /// Handles a proposal like [`Input::Propose`], but borrows `bodies`, which saves the caller an allocation.
     pub fn propose(&mut self, ticket: ProposalTicket, bodies: &[BodySizeAndDigest]) {
         match &mut self.role {
             RoleState::Leader(leader) => leader.propose(&mut self.member, ticket, bodies),
@@ -174,7 +174,8 @@ impl Raft {
         }
     }
 
-    /// Takes a report that a large message of `term`, to or from `peer`, is progressing. Other terms are ignored.
+    /// Records that a large message of `term`, to or from `peer`, is making progress. Ignored unless `term` is the
+    /// current term.
     pub fn in_transit(&mut self, peer: NodeId, term: Term, transit: MessageTransitProgress) {
         if term != self.member.term() || peer == self.member.id {
             return;
@@ -191,7 +192,8 @@ impl Raft {
         let member = &self.member;
         let told = &self.told_membership;
         let is_told = (told.index, told.membership_status) == (member.membership_index(), membership_status(member));
-        // A committed configuration is never replaced by another one at the same index.
+        // Skip the full comparison for a committed configuration: it is never replaced by another one at the same
+        // index.
         if is_told && (told.membership_status == MembershipStatus::Committed || told.membership == *member.membership())
         {
             return None;
@@ -221,9 +223,9 @@ impl Raft {
             Message::RequestVote(request) => self.receive_vote_request(from, request),
             Message::RequestVoteReply(reply) => self.receive_vote_reply(from, reply),
 
-            // The leader of an earlier term must learn of the current term, or members stuck behind that leader never
-            // would. No leader uses stream zero or round zero: if the receiver leads the current term by the time of
-            // arrival, the reply matches no request of that term.
+            // Reply to a stale leader with the current term; otherwise the members that still follow it might never
+            // learn of that term. The replies use stream or round zero, which no leader uses, so they match no request
+            // even if the receiver has become the current term's leader when they arrive.
             Message::AppendEntries(append) if named < own => {
                 let last = self.member.log.last().position;
                 let hint = ConflictHint { term: None, first_index: last.index.next(), last };
@@ -316,7 +318,8 @@ impl Raft {
 
     fn receive_vote_reply(&mut self, from: NodeId, reply: RequestVoteReply) {
         self.member.on_vote_response(from, reply.campaign);
-        // A granted pre-vote names a term that no member has entered yet; a refusal names the voter's own term.
+        // Don't adopt the term of a granted pre-vote, which no member has entered yet. A refusal contains the voter's
+        // real term.
         let hypothetical = reply.ballot == ElectionPhase::PreVote && reply.verdict == VoteVerdict::Granted;
         if self.member.term() < reply.term && !hypothetical {
             return self.hear_later_term(from, reply.term);
@@ -363,8 +366,8 @@ impl Raft {
         self.perform(transition);
     }
 
-    /// A leader needs no snapshot, since a leader holds all committed entries. A committed entry also proves that its
-    /// term has begun, so a member in an earlier term enters that term.
+    /// Installs a snapshot, unless this member is the leader, which has all committed entries. If the snapshot's term
+    /// is later, the member enters that term first: a committed entry proves that its term has begun.
     fn install(&mut self, snapshot: Snapshot) {
         let position = snapshot.point.position;
         if self.member.term() < position.term {
@@ -456,7 +459,7 @@ impl Raft {
 
 /// Read-only views of the member's state.
 impl Raft {
-    /// A snapshot of the member's observable state.
+    /// Returns a copy of the member's observable state.
     #[must_use]
     pub fn status(&self) -> Status {
         let member = &self.member;
@@ -519,11 +522,11 @@ impl Raft {
         self.member.commit_index()
     }
 
-    /// A read index without a round of heartbeats, for a read during which `follower` was in `term`.
+    /// Returns a read index without a round of heartbeats, given that `follower` was still in `term` during the read.
     ///
-    /// The follower must have looked at its own term *after* the read began. Its statement then proves as much as a
-    /// heartbeat response. `None` unless this member leads in `term`, has committed an entry of that term, and forms a
-    /// quorum with the follower; the caller then uses [`Input::Read`].
+    /// The follower must have checked its term *after* the read began. That check then proves as much as a heartbeat
+    /// response. `None` unless this member leads in `term`, has committed an entry of that term, and forms a quorum
+    /// with the follower; the caller then uses [`Input::Read`].
     #[must_use]
     pub fn read_index_with(&self, follower: NodeId, term: Term) -> Option<LogIndex> {
         match &self.role {
@@ -550,13 +553,14 @@ impl Raft {
         self.member.compactable_through()
     }
 
-    /// Every member is known to hold the log durably up to here.
+    /// Returns the highest index known to be durable on every member.
     #[must_use]
     pub const fn held_by_all(&self) -> LogIndex {
         self.member.held_by_all
     }
 
-    /// The lost end of this member's log, until the log holds those entries again: meanwhile the member gives no vote.
+    /// Describes the entries lost from the end of this member's log, until they have been recovered. Meanwhile the
+    /// member doesn't vote.
     #[must_use]
     pub fn lost_tail(&self) -> Option<LostLogTail> {
         self.member.recovery.map(|recovery| recovery.lost())

@@ -1,7 +1,7 @@
 //! Reads that wait until the leader has confirmed its leadership (thesis 6.4).
 //!
-//! The leader numbers the rounds: a response counts for the named round and for earlier rounds, never for a read that
-//! came after the round began. All reads that wait when a round begins share the round.
+//! The leader numbers its heartbeat rounds. A response confirms its own round and earlier ones, but never a read that
+//! arrived after the round began. All reads that are waiting when a round begins are confirmed together.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -13,16 +13,16 @@ use crate::input::ReadTicket;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct PendingReads {
-    /// Reads that aren't assigned to a round yet.
+    /// Reads that are waiting for the next heartbeat round to begin.
     waiting: Vec<ReadTicket>,
-    /// The unconfirmed rounds with their reads, oldest first.
+    /// The heartbeat rounds that no quorum has confirmed yet, with their reads, oldest first.
     rounds: VecDeque<PendingReadRound>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct PendingReadRound {
     number: ReadRound,
-    /// The commit index when the round began.
+    /// The read index: the commit index when the heartbeat round began.
     pub(crate) index: LogIndex,
     pub(crate) tickets: Vec<ReadTicket>,
 }
@@ -36,17 +36,17 @@ impl PendingReads {
         self.waiting.push(ticket);
     }
 
-    /// Whether a round waits for its confirmation.
+    /// Whether any reads are waiting for a quorum to confirm their heartbeat round.
     pub(crate) fn has_round(&self) -> bool {
         !self.rounds.is_empty()
     }
 
-    /// Whether to begin a round now: a read waits, and no earlier round is still open.
+    /// Whether to begin a heartbeat round now: a read is waiting, and no earlier round with reads is unconfirmed.
     pub(crate) fn want_round(&self) -> bool {
         !self.waiting.is_empty() && self.rounds.is_empty()
     }
 
-    /// Begins round `number` for the waiting reads, with `index` as their read index.
+    /// Assigns the waiting reads to heartbeat round `number`, with `index` as their read index.
     pub(crate) fn begin(&mut self, number: ReadRound, index: LogIndex) {
         assert!(self.rounds.back().is_none_or(|round| round.number < number), "read round numbers must increase");
         if !self.waiting.is_empty() {
@@ -54,7 +54,7 @@ impl PendingReads {
         }
     }
 
-    /// Removes and returns the rounds up to `confirmed`.
+    /// Removes and returns the heartbeat rounds up to `confirmed`, whose reads can now be served.
     pub(crate) fn confirm(&mut self, confirmed: ReadRound) -> Vec<PendingReadRound> {
         let over = self.rounds.partition_point(|round| round.number <= confirmed);
         self.rounds.drain(..over).collect()

@@ -23,9 +23,9 @@ use crate::snapshot::SnapshotOffer;
 pub struct Ready {
     /// Messages to send now, in this order per receiver.
     pub messages: Vec<OutgoingMessage>,
-    /// Messages to send once their batch is durable.
+    /// Messages to send only once the persist batch that they wait for is durable.
     pub sealed: Vec<MessageAwaitingPersist>,
-    /// Appends to be filled with entries by the driver.
+    /// AppendEntries requests that the driver must fill with entries from the log, and send.
     pub appends: Vec<AppendRange>,
     /// The batch to make durable as a whole, after all earlier batches.
     pub persist: Option<PersistBatch>,
@@ -48,13 +48,13 @@ pub struct Ready {
     pub membership: Option<ActiveMembership>,
     /// The target of an abandoned transfer of leadership: proposals are accepted again.
     pub transfer_aborted: Option<NodeId>,
-    /// The snapshot to get, offered by a leader that can't send the entries that this log lacks. Repeated until the log
-    /// covers the snapshot.
+    /// The snapshot to fetch, offered by a leader that has compacted the entries that this member needs. Repeated until
+    /// this member has caught up to the snapshot.
     pub snapshot_wanted: Option<SnapshotOffer>,
-    /// A useless snapshot from [`Input::InstallSnapshot`](crate::Input): the log covers the snapshot, or this member
-    /// leads.
+    /// A snapshot from [`Input::InstallSnapshot`](crate::Input) that can be discarded: the log already includes its
+    /// last entry, or this member is the leader.
     pub snapshot_unneeded: Option<Position>,
-    /// The loss from which the member has recovered: the log holds the lost entries again, and the member votes again.
+    /// Set when the member has recovered the entries that were lost from the end of its log, and so may vote again.
     pub recovered: Option<LostLogTail>,
     /// Alarms for the operator.
     pub alarms: Vec<ConsensusAlarm>,
@@ -72,18 +72,18 @@ pub struct OutgoingMessage {
 /// One batch for the log store, to be applied in the order of the fields.
 #[derive(Debug, PartialEq, Eq)]
 pub struct PersistBatch {
-    /// To be redeemed for a receipt once the batch is durable.
+    /// Once the batch is durable, the driver exchanges this ticket for a receipt, and submits it as `Input::Persisted`.
     pub ticket: PersistTicket,
-    /// Install the snapshot from [`Input::InstallSnapshot`](crate::Input). When the state machine is done with all
-    /// entries committed before, the snapshot durably becomes its state. Then the log drops all entries and begins
-    /// after this point. The rest of the batch follows.
+    /// Install the snapshot from [`Input::InstallSnapshot`](crate::Input). First let the state machine finish all
+    /// previously committed entries, and durably replace its state with the snapshot. Then drop all log entries, so
+    /// that the log begins after this point. Then write the rest of the batch.
     pub reset: Option<PositionWithDigest>,
     /// Term and vote, if changed.
     pub hard_state: Option<HardState>,
     /// Drop this entry and all later entries first.
     pub truncate_from: Option<LogIndex>,
-    /// Append these entries: contiguous, and starting at `truncate_from` if set. The driver finds each body by position
-    /// and digest.
+    /// The headers of the entries to append: contiguous, and starting at `truncate_from` if set. The driver looks up
+    /// each entry's body by position and digest.
     pub heads: Vec<EntryMetadata>,
 }
 
@@ -103,7 +103,7 @@ pub struct AcceptedProposal {
 pub struct RefusedProposal {
     /// The id that the caller chose for the proposal.
     pub ticket: ProposalTicket,
-    /// The reason.
+    /// Why the proposal was refused.
     pub reason: ProposalRefusal,
 }
 
@@ -111,23 +111,23 @@ pub struct RefusedProposal {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum ProposalRefusal {
-    /// Ask the leader, if one is known.
+    /// This member isn't the leader. Retry at the leader, if one is known.
     NotLeader {
         /// The leader, as far as this member knows.
         leader: Option<NodeId>,
     },
-    /// Leadership is being handed over; ask again, on the target or here.
+    /// Leadership is being transferred. Retry at the target or at this member.
     Transferring {
         /// The target of the transfer.
         to: NodeId,
     },
-    /// Too much is uncommitted; ask again later.
+    /// The limit on uncommitted entries or bytes has been reached. Retry later.
     Full,
     /// The proposal had no entries.
     Empty,
 }
 
-/// Entries to apply.
+/// A range of committed entries for the state machine to apply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct CommittedRange {
     /// The first entry.
@@ -152,7 +152,7 @@ pub struct ConfirmedRead {
 pub struct RefusedRead {
     /// The id that the caller chose for the read.
     pub ticket: ReadTicket,
-    /// The reason.
+    /// Why the read was refused.
     pub reason: ReadRefusal,
 }
 
@@ -160,12 +160,12 @@ pub struct RefusedRead {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum ReadRefusal {
-    /// Ask the leader, if one is known.
+    /// This member isn't the leader. Retry at the leader, if one is known.
     NotLeader {
         /// The leader, as far as this member knows.
         leader: Option<NodeId>,
     },
-    /// Too many reads wait; ask again later.
+    /// Too many reads are waiting for confirmation. Retry later.
     Full,
 }
 
@@ -185,7 +185,7 @@ pub enum MembershipChangeOutcome {
     AlreadySo,
     /// The first entry of the change is in the log. It may still be rolled back.
     Begun {
-        /// The position of that entry.
+        /// The position of the membership change's first log entry.
         position: Position,
     },
 }
@@ -195,7 +195,7 @@ pub enum MembershipChangeOutcome {
 pub struct ActiveMembership {
     /// The configuration.
     pub membership: Membership,
-    /// The entry with the configuration; zero if it is the initial configuration.
+    /// The index of the log entry that contains the configuration; zero if it is the initial configuration.
     pub index: LogIndex,
     /// Whether the configuration may still be rolled back.
     pub membership_status: MembershipStatus,

@@ -4,8 +4,8 @@
 //! configurations that can be active at once have overlapping quorums. Whether a change may begin now is decided by the
 //! leader, not here.
 //!
-//! A joint configuration lists the voters that it demotes as learners already. So a leader of any release finishes a
-//! demotion, by dropping the outgoing voters.
+//! A joint configuration already lists the voters being demoted as learners. So a leader of any release can finish a
+//! demotion simply by dropping the outgoing voters.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -13,7 +13,7 @@ use alloc::string::String;
 use blockraft_types::membership::{ADDRESS_BYTES_MAX, MEMBERS_MAX};
 use blockraft_types::{LogIndex, Membership, MembershipChange, MembershipChangeRefusal, NodeId};
 
-/// A request for another configuration.
+/// A request to change the group's membership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum MembershipChangeRequest<'a> {
     Change(&'a MembershipChange),
@@ -33,14 +33,15 @@ impl MembershipChangeRequest<'_> {
     ) -> Result<MembershipChangePlan, MembershipChangeRefusal> {
         match self {
             Self::Change(change) => plan(current, change),
-            // A demotion can be undone, so a late or repeated request must not apply to a later configuration.
+            // Refuse a request based on another configuration: a demotion can be undone, so a late or repeated request
+            // could override a later change.
             Self::Voters { based_on, .. } if based_on != index => Err(MembershipChangeRefusal::Outdated { index }),
             Self::Voters { voters, .. } => with_voters(current, voters),
         }
     }
 }
 
-/// The result of planning a change to a configuration that isn't joint.
+/// The result of planning a membership change: nothing to do, or the next configuration to append.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum MembershipChangePlan {
     AlreadySo,
@@ -79,7 +80,7 @@ pub(crate) fn plan(
     }
 }
 
-/// The configuration in which `node` is reached at `address`; no change if the address is known already, or `None`. The
+/// Plans an update of the address of `node`. Nothing changes if `address` is `None` or is already the current one. The
 /// voters stay the same, so no joint configuration is needed.
 fn moved(current: &Membership, node: NodeId, address: Option<&String>) -> MembershipChangePlan {
     match address {
@@ -141,14 +142,15 @@ fn reconfigure(
     Ok(MembershipChangePlan::Next(record_removals(current, next)))
 }
 
-/// The configuration after a joint one: only the incoming voters.
+/// Returns the configuration that completes the change begun by `joint`: only the new voters vote.
 pub(crate) fn left(joint: &Membership) -> Membership {
     let mut next = joint.clone();
     next.outgoing.clear();
     record_removals(joint, next)
 }
 
-/// The configuration before a joint one: only the outgoing voters. Nobody is promoted or demoted.
+/// Returns the configuration that reverts the change begun by `joint`: only the old voters vote, and nobody is promoted
+/// or demoted.
 pub(crate) fn reverted(joint: &Membership) -> Membership {
     let mut next = joint.clone();
     next.voters = core::mem::take(&mut next.outgoing);

@@ -64,8 +64,8 @@ pub(crate) struct LostTailRecovery {
 }
 
 impl LostTailRecovery {
-    /// The recovery for a log that lost its end and now ends durably in `term`; `None` if no loss is known or the log
-    /// has recovered from it.
+    /// Returns the recovery state for a log with the lost tail `lost`, whose last durable entry is of `term`; `None` if
+    /// no loss is known or the log has recovered from it.
     pub(crate) fn of(lost: Option<LostLogTail>, term: Term) -> Option<Self> {
         lost.filter(|lost| !lost.is_recovered_by(term)).map(|lost| Self { lost })
     }
@@ -79,7 +79,8 @@ impl LostTailRecovery {
         self.lost.is_recovered_by(term)
     }
 
-    /// Whether the member may have acknowledged lost entries in `term`.
+    /// Whether `term` is at most the term in which the log's tail was lost, so the member may have acknowledged lost
+    /// entries in it.
     pub(crate) fn is_in_its_term(&self, term: Term) -> bool {
         term <= self.lost.term
     }

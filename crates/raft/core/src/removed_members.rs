@@ -15,10 +15,10 @@ pub(crate) struct RemovedMembers(BTreeMap<NodeId, RemovedMember>);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct RemovedMember {
-    /// The entry with the configuration that removed the member.
+    /// The index of the configuration entry that removed the member.
     removal: LogIndex,
     ticks_left: u32,
-    /// The first heartbeat that announced the commit to the member.
+    /// The first heartbeat round that told the member that its removal is committed.
     told_in: Option<ReadRound>,
 }
 
@@ -49,8 +49,8 @@ impl RemovedMembers {
         over
     }
 
-    /// Records that a heartbeat of `round` is sent to `peer`. `knows` says whether `peer` will then know that a given
-    /// entry is committed.
+    /// Records that a heartbeat of `round` is sent to `peer`. `knows(index)` returns whether that heartbeat tells
+    /// `peer` that the entry at `index` is committed.
     pub(crate) fn told(&mut self, peer: NodeId, round: ReadRound, knows: impl Fn(LogIndex) -> bool) {
         if let Some(removed_member) = self.0.get_mut(&peer).filter(|removed_member| knows(removed_member.removal)) {
             removed_member.told_in.get_or_insert(round);

@@ -25,19 +25,20 @@ pub struct RestoredState {
     pub last: PositionWithDigest,
     /// The first position of each term after `anchor`, in order.
     pub terms: Vec<Position>,
-    /// The last entry that the state machine holds. That entry was committed, so committing starts there or at the
-    /// anchor. A state machine that lacks compacted entries must be refused by the caller.
+    /// The last entry that the state machine has applied. That entry was committed, so the commit index starts there,
+    /// or at `anchor` if that is later. The caller must refuse a state machine that hasn't applied all compacted
+    /// entries.
     pub applied: LogIndex,
     /// The active configuration at max(`applied`, `anchor`).
     pub membership: Membership,
-    /// The entry with the configuration; zero if it is the initial configuration.
+    /// The index of the entry that contains `membership`; zero for the initial configuration.
     pub membership_index: LogIndex,
-    /// Earlier configurations, in order, as far as the log shows them: members missing from `membership` may still have
-    /// to learn of their removal.
+    /// The configurations before `membership` that are still in the log, oldest first. Members that were removed since
+    /// then may still have to be told of their removal.
     pub earlier_memberships: Vec<(LogIndex, Membership)>,
-    /// The heads of every entry after max(`applied`, `anchor`).
+    /// The metadata of every entry after max(`applied`, `anchor`).
     pub tail: Vec<EntryMetadata>,
-    /// The known loss at the end of the log, unless the log holds those entries again.
+    /// The entries known to be lost from the end of the log; `None` if there are none, or the log has regained them.
     pub lost_tail: Option<LostLogTail>,
 }
 
@@ -49,7 +50,7 @@ pub enum RestoreError {
     /// The member's id is zero, which is not a valid id.
     #[error("node id 0 is invalid")]
     NoId,
-    /// The state machine holds entries that the log does not reach.
+    /// The state machine has applied entries beyond the end of the log.
     #[error("the state machine has applied up to entry {applied}, but the log ends at {last}")]
     AppliedBeyondLog {
         /// The last applied entry.
@@ -60,7 +61,8 @@ pub enum RestoreError {
     /// The term boundaries are not in order or don't lead from the anchor to the last entry.
     #[error("the log's term boundaries are out of order, or don't span from the compaction point to the last entry")]
     Terms,
-    /// The tail isn't the end of the log: a gap, another term, or a broken digest chain.
+    /// The entries in `RestoredState::tail` don't match the end of the log: there is a gap, a wrong term, or a broken
+    /// digest chain.
     #[error("the entry headers after the applied entry are incomplete at {index}")]
     Tail {
         /// The first entry that is missing or doesn't fit.
@@ -72,8 +74,8 @@ pub enum RestoreError {
         /// The last entry.
         last: Position,
     },
-    /// The log lost acknowledged entries at its end, and the other voters are no quorum: without this member no leader
-    /// can be elected, and with this member the committed entries can't be known.
+    /// The log lost acknowledged entries at its end, and the other voters don't form a quorum. No leader can be elected
+    /// without this member, and an election with it could lose committed entries.
     #[error(
         "the log lost acknowledged entries up to at least {}, and without node {id} the voters have no quorum to \
          tell which of them were committed", lost.index
@@ -84,17 +86,17 @@ pub enum RestoreError {
         /// The lost entries.
         lost: LostLogTail,
     },
-    /// The configuration comes from an entry that isn't applied.
+    /// The restored configuration comes from an entry that the state machine hasn't applied.
     #[error("the restored membership comes from entry {index}, which has not been applied")]
     MembershipNotApplied {
-        /// The entry.
+        /// The index of the configuration entry.
         index: LogIndex,
     },
 }
 
 impl RestoredState {
-    /// Checks that the parts fit. Returns the configuration history and the first commit index: all entries covered by
-    /// the state machine or the compaction were committed.
+    /// Checks that the fields are consistent with each other. Returns the configuration history and the initial commit
+    /// index: every entry that was applied or compacted is known to be committed.
     pub(crate) fn check(&self) -> Result<(MembershipHistory, LogIndex), RestoreError> {
         let anchor = self.anchor.position;
         let last = self.last.position;

@@ -11,8 +11,8 @@ impl SeededRng {
         Self { state: seed }
     }
 
-    /// A number from `min` to `max`, inclusive. A range with a single number draws nothing, so that a model checker
-    /// with fixed timeouts sees no states that differ only in the generator.
+    /// Returns a random number from `min` to `max`, inclusive. If they are equal, the generator doesn't advance, so
+    /// that a model checker with fixed timeouts sees no states that differ only in the generator.
     pub(crate) fn between(&mut self, min: u32, max: u32) -> u32 {
         assert!(min <= max, "the configuration was checked");
         if min == max {

@@ -2,10 +2,11 @@
 
 use blockraft_types::{GroupId, Message, NodeId, PersistBatchNumber, PersistReceipt};
 
-/// A message that only the receipt of its batch, or of a later batch, releases.
+/// A message that may be sent only once its persist batch is durable, as proved by the receipt of that batch or a later
+/// one.
 ///
-/// Batches become durable in the order of their numbers, so receipts are cumulative: on each receipt, try all waiting
-/// messages.
+/// Batches become durable in the order of their numbers, so receipts are cumulative: on each receipt, try to open all
+/// waiting messages.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[must_use = "this message must be sent once its write is durable"]
 pub struct MessageAwaitingPersist {
@@ -20,7 +21,7 @@ impl MessageAwaitingPersist {
         Self { group, number, to, message }
     }
 
-    /// The batch that must be durable first.
+    /// The number of the batch that must be durable before the message is sent.
     #[must_use]
     pub const fn number(&self) -> PersistBatchNumber {
         self.number
@@ -34,7 +35,7 @@ impl MessageAwaitingPersist {
         &self.message
     }
 
-    /// Opens the seal: the receiver and the message.
+    /// Releases the message for sending, and returns it with its recipient.
     ///
     /// # Errors
     ///

@@ -17,7 +17,7 @@ pub struct Snapshot {
     pub point: PositionWithDigest,
     /// The active configuration at `point`.
     pub membership: Membership,
-    /// The entry with the configuration; zero if it is the initial configuration.
+    /// The index of the entry that contains `membership`; zero for the initial configuration.
     pub membership_index: LogIndex,
 }
 
@@ -26,6 +26,6 @@ pub struct Snapshot {
 pub struct SnapshotOffer {
     /// The leader.
     pub from: NodeId,
-    /// The earliest point that the snapshot has to cover: the leader can send all later entries.
+    /// The earliest log position that the snapshot has to cover. The leader can send all later entries from its log.
     pub least: PositionWithDigest,
 }

@@ -11,7 +11,7 @@ use crate::ready::{ActiveMembership, MembershipStatus};
 pub struct Status {
     /// The member.
     pub id: NodeId,
-    /// The role.
+    /// The member's Raft role.
     pub role: Role,
     /// Term and vote.
     pub hard_state: HardState,
@@ -32,14 +32,15 @@ pub struct Status {
     pub compactable_through: LogIndex,
     /// Every member is known to hold the log durably up to here.
     pub held_by_all: LogIndex,
-    /// Bytes of uncommitted bodies.
+    /// The total size of the bodies of uncommitted entries, in bytes.
     pub uncommitted_bytes: u64,
     /// The active configuration.
     pub membership: Membership,
-    /// The entry with the configuration, committed if the commit index reaches it.
+    /// The index of the entry that contains `membership`. The configuration is committed once `commit_index` reaches
+    /// it.
     pub membership_index: LogIndex,
-    /// The lost end of the log, until the log holds those entries again: meanwhile the member gives no vote and doesn't
-    /// campaign.
+    /// The entries lost from the end of the log, until the log has regained them. While this is set, the member doesn't
+    /// vote or campaign.
     pub lost_tail: Option<LostLogTail>,
     /// The target of a transfer of leadership.
     pub transferring_to: Option<NodeId>,
@@ -48,7 +49,7 @@ pub struct Status {
 }
 
 impl Status {
-    /// The active configuration, and whether a rollback is possible.
+    /// Returns the active configuration, with its index and whether it is committed.
     #[must_use]
     pub fn active_membership(&self) -> ActiveMembership {
         let committed = self.membership_index <= self.commit_index;
@@ -68,7 +69,7 @@ pub struct ProgressStatus {
     pub next_index: LogIndex,
     /// Appends not yet acknowledged.
     pub inflight_messages: usize,
-    /// Bytes of bodies in those appends.
+    /// The total size of the entry bodies in unacknowledged appends, in bytes.
     pub inflight_bytes: u64,
     /// Ticks since the leader last heard from the follower.
     pub silent_ticks: u32,
@@ -79,12 +80,12 @@ pub struct ProgressStatus {
 /// How a leader sends entries to a follower.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ProgressState {
-    /// The last common entry is unknown: one append at a time.
+    /// The last entry that both logs share is unknown, so the leader sends one append at a time to find it.
     Probe,
-    /// The logs agree: appends are pipelined up to the window.
+    /// The logs match, so appends are pipelined up to the in-flight limit.
     Replicate,
     /// The follower needs entries that are compacted here: a snapshot is offered.
     Snapshot,
-    /// The follower lost acknowledged entries: it gets no appends and isn't counted.
+    /// The follower lost entries that it had acknowledged. It gets no appends and doesn't count towards a quorum.
     Fenced,
 }

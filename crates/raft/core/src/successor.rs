@@ -1,4 +1,4 @@
-//! Chooses the member that takes over from a leader. Callers only filter the result.
+//! Ranks the voters to which a leader can transfer leadership. Callers filter this ranking, but don't reorder it.
 
 use alloc::vec::Vec;
 use core::cmp::Reverse;
@@ -81,7 +81,8 @@ fn check_live<'a>(
     progress: Option<&'a ProgressStatus>,
     silence_max: u32,
 ) -> Result<&'a ProgressStatus, SuccessorIneligibility> {
-    // A voter of the outgoing configuration alone would have to hand over again at once.
+    // Reject a node that votes only in the outgoing half of a joint configuration: it would have to give up leadership
+    // again at once.
     if !membership.voters.contains_key(&node) {
         return Err(SuccessorIneligibility::NotAVoter);
     }

@@ -6,10 +6,10 @@
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum MessageTransitProgress {
-    /// More of an append has arrived from the peer.
+    /// Further bytes of a large append have arrived from the peer.
     AppendArriving,
-    /// More of a request to the leader has arrived from the peer.
+    /// Further bytes of a large request to the leader have arrived from the peer.
     RequestArriving,
-    /// The peer has confirmed that more of this member's message has arrived.
+    /// The peer has confirmed receiving further bytes of a large message from this member.
     Confirmed,
 }

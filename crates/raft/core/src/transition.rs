@@ -1,4 +1,4 @@
-//! Changes of role: a role requests the change, `raft` performs it.
+//! Role transitions. The code of the current role requests a transition, and the `raft` module performs it.
 
 use blockraft_types::NodeId;
 use blockraft_types::message::CampaignReason;
@@ -9,7 +9,7 @@ pub(crate) enum RoleTransition {
     Stay,
     /// Follow in the current term; `leader` is set if known.
     Follow { leader: Option<NodeId> },
-    /// Ask whether an election could be won.
+    /// Start a pre-vote, to learn whether an election could be won.
     PreCampaign,
     /// Ask for votes in the next term.
     Campaign { reason: CampaignReason },

@@ -30,16 +30,17 @@ pub(crate) enum ApplyThread {
     Own {
         jobs: Sender<StateMachineJob>,
         thread: JoinHandle<()>,
-        /// Set if the loop applies quick entries itself.
+        /// Where the idle thread leaves the state machine, so that the driver loop can apply quick entries itself;
+        /// `None` if only the thread applies entries.
         idle: Option<Arc<Mutex<IdleApplierSlot>>>,
     },
     /// The driver's loop applies the entries itself; `None` once the state machine has stopped.
     InLoop(RefCell<Option<Box<dyn ApplyWorker>>>),
-    /// A future applies the entries, in virtual time.
+    /// For simulations in virtual time: the future `ApplyQueue::run` applies the entries.
     Polled(Arc<ApplyQueue>),
 }
 
-/// A state machine whose jobs wait for [`run`](Self::run).
+/// A state machine and its queue of pending jobs, which [`run`](Self::run) executes.
 #[derive(Default)]
 pub struct ApplyQueue {
     /// `None` once the state machine has stopped or failed.
@@ -55,15 +56,15 @@ impl fmt::Debug for ApplyQueue {
 }
 
 impl ApplyQueue {
-    /// Moves the work of a state machine that the loop would apply itself to this queue.
+    /// Moves the state machine out of an `ApplyThread::InLoop` into this queue. Returns any other variant unchanged.
     pub(crate) fn take_over(self: &Arc<Self>, apply: ApplyThread) -> ApplyThread {
         let ApplyThread::InLoop(applier) = apply else { return apply };
         *self.applier.lock() = applier.into_inner();
         ApplyThread::Polled(Arc::clone(self))
     }
 
-    /// Awaits `ready` before each job, and resolves when the state machine stops. Poll it only after the driver has
-    /// started.
+    /// Runs the queued jobs, awaiting `ready` before each, and resolves when the state machine stops. Poll this future
+    /// only after the driver has started.
     pub async fn run<R: Future>(self: Arc<Self>, mut ready: impl FnMut(ApplyJob<'_>) -> R) {
         while self.applier.lock().as_deref().map(|applier| join_front(applier, &mut self.jobs.lock())).is_some() {
             let Some(ready) = self.jobs.lock().front().map(|job| ready(job.kind())) else {
@@ -75,8 +76,7 @@ impl ApplyQueue {
         }
     }
 
-    /// Queues `job`. A job that stops the state machine takes effect at once, because the loop can't wait for the
-    /// future.
+    /// Queues `job`. A stop job is executed at once instead, because the driver loop can't wait for `run` to be polled.
     fn push(&self, job: StateMachineJob) {
         let is_end = matches!(job, StateMachineJob::End(_));
         if matches!(job, StateMachineJob::End(ApplyThreadExit::Abrupt)) {
@@ -104,11 +104,12 @@ pub(crate) trait ApplyWorker: Send {
     fn ranges_to_join(&self, waiting: &mut dyn Iterator<Item = &[Entry]>) -> usize;
 }
 
-/// Where the apply thread leaves the state machine between its jobs.
+/// Holds the state machine while the apply thread is idle, so that the driver loop can use it.
 pub(crate) struct IdleApplierSlot {
     /// `None` while the thread works, and once the state machine has stopped or failed.
     applier: Option<Box<dyn ApplyWorker>>,
-    /// Jobs that were sent to the thread and aren't done. No entry may overtake them.
+    /// The number of unfinished jobs sent to the apply thread. The loop applies entries itself only while this is zero,
+    /// to keep them in order.
     jobs: usize,
 }
 
@@ -117,7 +118,7 @@ pub(crate) struct IdleApplierSlot {
 pub(crate) enum ApplyThreadExit {
     /// Queued entries are applied and flushed.
     Graceful,
-    /// Queued entries are left to the next start.
+    /// Queued entries are discarded, and applied after the next start.
     Abrupt,
 }
 
@@ -168,7 +169,8 @@ impl ApplyThread {
         Ok(Self::Own { jobs, thread: Builder::new().name("apply".into()).spawn(run)?, idle: None })
     }
 
-    /// As [`start`](Self::start), but the caller's thread applies quick entries while the thread is idle.
+    /// As [`start`](Self::start), but while the apply thread is idle, the caller's thread applies the entries that
+    /// `StateMachine::is_quick` accepts.
     pub(crate) fn start_for_slow_jobs<SM: StateMachine, E: Send + 'static>(
         machine: SM,
         reader: Arc<dyn LogReader>,
@@ -184,7 +186,7 @@ impl ApplyThread {
         Ok(Self::Own { jobs, thread, idle: Some(idle) })
     }
 
-    /// Without a thread of its own: the caller's thread does the work.
+    /// Creates a handle that runs the state machine on the caller's thread, without starting an apply thread.
     pub(crate) fn in_loop<SM: StateMachine, E: Send + 'static>(
         machine: SM,
         reader: Arc<dyn LogReader>,
@@ -193,7 +195,7 @@ impl ApplyThread {
         Self::InLoop(RefCell::new(Some(Box::new(EntryApplier::new(machine, reader, shared, FlushMode::InPlace)))))
     }
 
-    /// Applies entries, now or soon.
+    /// Applies `range`, either immediately or by queuing it for the apply thread.
     pub(crate) fn apply(&self, range: ApplyRange) {
         self.send(StateMachineJob::Apply(range));
     }
@@ -219,7 +221,7 @@ impl ApplyThread {
                     }
                     idle.jobs += 1;
                 }
-                // If the thread has exited, the loop already knows why.
+                // Ignore a send error: if the apply thread has exited, it has already reported the reason to the loop.
                 drop(jobs.send(job));
             }
             Self::Polled(queue) => queue.push(job),
@@ -236,7 +238,7 @@ impl ApplyThread {
     pub(crate) fn end(self, ending: ApplyThreadExit) {
         self.send(StateMachineJob::End(ending));
         if let Self::Own { thread, .. } = self {
-            // The applier reports a panic when dropped.
+            // Ignore a panic of the thread: `EntryApplier` has already reported it to the loop when it was dropped.
             let _ = thread.join();
         }
     }
@@ -246,7 +248,7 @@ impl ApplyThread {
 fn run_interleaved(idle: &Mutex<IdleApplierSlot>, waiting: &Receiver<StateMachineJob>) {
     loop {
         let jobs = next_jobs(waiting);
-        // Taken for the final job too, so that this thread drops the state machine.
+        // Take the state machine even when exiting, so that it is dropped on this thread.
         let applier = idle.lock().applier.take();
         let (Some(jobs), Some(mut applier)) = (jobs, applier) else { return };
         let count = jobs.len();
@@ -259,7 +261,8 @@ fn run_interleaved(idle: &Mutex<IdleApplierSlot>, waiting: &Receiver<StateMachin
     }
 }
 
-/// Waits for a job, and takes all waiting jobs. `None` on an abrupt exit, which doesn't wait for jobs queued earlier.
+/// Waits for a job, and returns all queued jobs. Returns `None` if one of them is an abrupt exit, which skips the jobs
+/// queued before it.
 fn next_jobs(waiting: &Receiver<StateMachineJob>) -> Option<Vec<StateMachineJob>> {
     let jobs: Vec<StateMachineJob> = core::iter::once(waiting.recv().ok()?).chain(waiting.try_iter()).collect();
     (!jobs.iter().any(|job| matches!(job, StateMachineJob::End(ApplyThreadExit::Abrupt)))).then_some(jobs)
@@ -277,7 +280,7 @@ fn carry_out_all(applier: &mut dyn ApplyWorker, jobs: Vec<StateMachineJob>) -> b
     }
 }
 
-/// Merges the ranges at the front of `jobs` into one, as far as the state machine allows.
+/// Merges consecutive apply jobs at the front of `jobs` into one job, as far as `StateMachine::ranges_to_join` allows.
 fn join_front(applier: &dyn ApplyWorker, jobs: &mut VecDeque<StateMachineJob>) {
     if jobs.len() < 2 {
         return;
@@ -306,7 +309,8 @@ struct EntryApplier<SM: StateMachine, E: Send + 'static> {
     reader: Arc<dyn LogReader>,
     shared: Arc<SharedDriverState<SM::Output, E>>,
     flushes: FlushMode,
-    /// The thread `flush`, which reports to the loop itself, and returns whether the flush succeeded.
+    /// The background flush thread, if one was started. It reports its result directly to the loop, and returns whether
+    /// the flush succeeded.
     flushing: Option<JoinHandle<bool>>,
 }
 
@@ -351,7 +355,8 @@ impl<SM: StateMachine, E: Send + 'static> EntryApplier<SM, E> {
         let applied = self.machine.apply(entries);
         let outputs = applied.map_err(|source| StopReason::ApplyFailed { source: Arc::new(source) })?;
         assert_eq!(outputs.len(), entries.len(), "a state machine gives one output for each entry");
-        // A notification takes several locks, even without receivers. A later receiver begins by reading the value.
+        // Update the value, but notify only if there are receivers: a notification takes several locks even without
+        // any. A receiver that subscribes later reads the current value first.
         self.shared.applied.send_if_modified(|applied| {
             *applied = ApplyProgress::Running(last);
             self.shared.applied.receiver_count() > 0
@@ -399,7 +404,8 @@ impl<SM: StateMachine, E: Send + 'static> EntryApplier<SM, E> {
         if self.flushing.is_some() { Ok(()) } else { self.flush() }
     }
 
-    /// Whether a shutdown has waited long enough for queued jobs. Once true, it stays so, so no job follows a skipped one.
+    /// Whether the shutdown deadline for queued jobs has passed. Once true, it stays true, so no job runs after an
+    /// earlier one was skipped.
     fn is_late(&self) -> bool {
         self.shared.apply_deadline.get().is_some_and(|deadline| Instant::now() >= *deadline)
     }
@@ -409,7 +415,7 @@ impl<SM: StateMachine, E: Send + 'static> EntryApplier<SM, E> {
         self.flushing.take().is_none_or(|thread| thread.join().unwrap_or(false))
     }
 
-    /// Reports to the loop. A loop that has exited needs no report.
+    /// Sends `item` to the driver loop. Does nothing if the loop has exited.
     fn tell(&self, item: InboxItem<SM::Output, E>) {
         let _ = self.shared.inbox.push(item);
     }
@@ -437,7 +443,8 @@ impl<SM: StateMachine, E: Send + 'static> ApplyWorker for EntryApplier<SM, E> {
         };
         match done {
             Ok(()) => ControlFlow::Continue(()),
-            // A state machine may cancel an installation at a shutdown. The next start finds either state.
+            // Not a failure: a state machine may cancel a snapshot installation during shutdown. The next start finds
+            // either the old state or the snapshot.
             Err(StopReason::InstallFailed { .. }) if self.shared.apply_deadline.get().is_some() => {
                 ControlFlow::Break(())
             }
@@ -449,7 +456,8 @@ impl<SM: StateMachine, E: Send + 'static> ApplyWorker for EntryApplier<SM, E> {
     }
 
     fn is_quick(&self, job: &StateMachineJob) -> bool {
-        // A running flush may take a lock of the state at any time, and the loop must not wait for a disk.
+        // No job is quick during a background flush: the flush may lock the state at any time, and the loop must not
+        // wait for disk I/O.
         self.flushing.as_ref().is_none_or(JoinHandle::is_finished)
             && matches!(job, StateMachineJob::Apply(ApplyRange { entries: Some(entries), .. }) if self.machine.is_quick(entries))
     }
@@ -481,7 +489,7 @@ fn fail<O, E>(shared: &SharedDriverState<O, E>, reason: &StopReason) {
     error!(node, group, error = reason as &dyn core::error::Error, "apply_failed");
 }
 
-/// How many bytes of entries are read and applied at once.
+/// Maximum bytes of entries that are read from the log, or merged, for one call to the state machine.
 const READ_BYTES: u64 = 4 << 20;
 
 #[cfg(test)]

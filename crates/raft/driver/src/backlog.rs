@@ -9,7 +9,8 @@ use crate::held_appends::body_bytes;
 #[derive(Debug)]
 pub(crate) struct ApplyBacklog {
     applied: LogIndex,
-    /// The body bytes handed to the state machine, by the last index of each range.
+    /// For each unapplied range passed to the state machine from memory: its last index, and the total size of its
+    /// bodies.
     given: VecDeque<(LogIndex, u64)>,
     bytes: u64,
     bytes_max: u64,
@@ -24,7 +25,8 @@ impl ApplyBacklog {
         self.applied
     }
 
-    /// Whether entries may be handed over from memory; otherwise the apply thread reads the log when they are due.
+    /// Whether more entries may be passed to the state machine in memory. Otherwise the apply thread reads them from
+    /// the log when it gets to them.
     pub(crate) const fn has_capacity(&self) -> bool {
         self.bytes < self.bytes_max
     }

@@ -29,8 +29,8 @@ impl BodyCache {
         self.entries.get(usize::try_from(offset).ok()?)
     }
 
-    /// The longest run of entries from `first` to `last` with at most `bytes_max` of bodies, but at least one entry;
-    /// `None` when `first` isn't cached.
+    /// Returns the longest prefix of the entries `first..=last` whose bodies total at most `bytes_max`, but at least
+    /// one entry; `None` if `first` isn't cached.
     pub(crate) fn run(&self, first: LogIndex, last: LogIndex, bytes_max: u64) -> Option<Iter<'_, Entry>> {
         let front = self.entries.front()?.head.position.index;
         let offset = usize::try_from(first.0.checked_sub(front.0)?).ok()?;
@@ -48,13 +48,13 @@ impl BodyCache {
         Some(self.entries.range(offset..offset + count))
     }
 
-    /// Adds the next entry of the log. Returns the old entries at the same index and after.
+    /// Adds the next entry of the log. Removes and returns any cached entries at the same or a higher index.
     pub(crate) fn push(&mut self, entry: Entry) -> Vec<Entry> {
         let index = entry.head.position.index;
         let dropped = self.truncate(index);
         if self.entries.back().is_some_and(|last| last.head.position.index.next() != index) {
-            // The log has grown past the cached entries, so all cached entries are durable and can be read from the
-            // log.
+            // The new entry doesn't directly follow the cached ones, so clear the cache to keep it contiguous. The
+            // cached entries are all durable, and can be read from the log.
             self.clear();
         }
         self.bytes += entry.body.len() as u64;
@@ -81,7 +81,7 @@ impl BodyCache {
         dropped
     }
 
-    /// Clears the cache and returns the entries after `handed`, which aren't in the log yet.
+    /// Clears the cache, and returns the entries after index `handed`, which haven't been passed to the log store yet.
     pub(crate) fn reset(&mut self, handed: LogIndex) -> Vec<Entry> {
         let mut entries: Vec<Entry> = core::mem::take(&mut self.entries).into();
         self.bytes = 0;

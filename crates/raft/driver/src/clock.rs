@@ -32,5 +32,5 @@ impl TickClock {
     }
 }
 
-/// A shorter tick would only waste processor time.
+/// The minimum tick length. A shorter tick would only waste CPU time.
 const TICK_MIN: Duration = Duration::from_micros(100);

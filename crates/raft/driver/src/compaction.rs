@@ -9,31 +9,33 @@ use blockraft_types::LogIndex;
 
 use crate::config::CompactionPolicy;
 
-/// Watches the size of the log and keeps the steps of a compaction in order.
+/// Tracks the size of the log and the progress of the current compaction.
 #[derive(Debug)]
 pub(crate) struct LogCompactionTracker {
     configured: CompactionPolicy,
     /// The configured policy, lowered to fit `limit`.
     policy: CompactionPolicy,
-    /// The gate's limit for the whole log.
+    /// Maximum size of the log in bytes, from `AppendGate::log_bytes_max`.
     limit: Option<u64>,
     anchor: LogIndex,
     last: LogIndex,
     bytes: u64,
-    /// The body bytes up to an index, since the previous mark. Marks are coarse, to limit their number.
+    /// The log's size in sections. Each mark is a section's last index and the total size of its entry bodies. A
+    /// section can span many entries, to limit the number of marks.
     marks: VecDeque<(LogIndex, u64)>,
-    /// When the log was compacted last.
+    /// The tick at which the last compaction started.
     compacted_at: u64,
-    /// The gate's oldest suggestion that is still in the log, and its tick.
+    /// The oldest index from `AppendGate::compaction_suggested` that isn't compacted yet, and the tick at which it was
+    /// first suggested.
     suggestion: Option<(LogIndex, u64)>,
     step: CompactionStep,
-    /// The bytes of all appends so far.
+    /// The running total of appended body bytes, which compaction doesn't reduce.
     appended_bytes: u64,
     /// The values of `last` and `appended_bytes` at the last step of a compaction.
     at_last_step: (LogIndex, u64),
 }
 
-/// How far the log may be compacted, and how far without harm to any member.
+/// How far the log may be compacted at all, and how far without forcing any member to fetch a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct CompactionLimits {
     /// The last entry that may be dropped.
@@ -88,13 +90,14 @@ impl LogCompactionTracker {
         };
     }
 
-    /// Whether a leader must refuse proposals. The rest of the limit is for entries that are already in flight.
+    /// Whether the log has reached seven eighths of its size limit, so that a leader must refuse proposals. The last
+    /// eighth is reserved for entries that are already in flight.
     pub(crate) fn is_nearly_full(&self, applied: LogIndex) -> bool {
         self.reaches(self.limit() - self.limit() / 8, applied, self.last)
     }
 
-    /// Whether a follower must hold back appends. Uncommitted entries don't count, since their commit may need further
-    /// entries, and no compaction could make space for those.
+    /// Whether the log has reached its size limit, so that a follower must delay appends. Uncommitted entries don't
+    /// count: committing them may need further entries, and no compaction could make space for those.
     pub(crate) fn is_full(&self, applied: LogIndex, committed: LogIndex) -> bool {
         self.reaches(self.limit(), applied, committed)
     }
@@ -103,7 +106,8 @@ impl LogCompactionTracker {
         self.limit.unwrap_or_else(|| self.policy.bytes_max.saturating_mul(2).max(UNAPPLIED_BYTES_MIN))
     }
 
-    /// Whether the entries up to `through` that count against the limit take `bytes` or more.
+    /// Whether the entries up to `through` take at least `bytes`. If the gate sets no size limit, only the entries
+    /// after `applied` count.
     fn reaches(&self, bytes: u64, applied: LogIndex, through: LogIndex) -> bool {
         let after = if self.limit.is_some() { self.anchor } else { applied };
         bytes / ENTRY_BYTES_MIN <= through.since(after)
@@ -125,8 +129,8 @@ impl LogCompactionTracker {
         }
     }
 
-    /// Records that the entries from `from` on were truncated. A mark that is cut keeps its bytes, since the sizes of
-    /// single entries aren't known.
+    /// Records that the entries from index `from` on were truncated. A partly truncated section of `marks` keeps its
+    /// full byte count, since the sizes of single entries aren't known.
     pub(crate) fn truncated(&mut self, from: LogIndex) {
         self.last = self.last.min(from.previous());
         let mut cut = 0;
@@ -139,7 +143,8 @@ impl LogCompactionTracker {
         }
     }
 
-    /// Sets the size of a log found at a restart: bytes of bodies up to each entry, since the previous one.
+    /// Initializes the log's size after a restart. Each item of `sizes` is the last index of a log section and the
+    /// total size of that section's entry bodies.
     pub(crate) fn found(&mut self, sizes: &[(LogIndex, u64)]) {
         let last = self.last;
         if sizes.last().is_some_and(|(index, _)| *index == last) {
@@ -149,14 +154,16 @@ impl LogCompactionTracker {
         }
     }
 
-    /// Whether to flush now, as the first step of a compaction. The gate wants the log compacted through `wanted`.
+    /// Decides whether to start a compaction now. If it returns true, the caller must flush the state machine as the
+    /// first step. `wanted` is the index through which the gate wants the log compacted.
     pub(crate) fn wants_flush(&mut self, now: u64, reach: CompactionLimits, wanted: Option<LogIndex>) -> bool {
         let through = self.through(reach, wanted);
         if self.step != CompactionStep::Idle || through <= self.anchor {
             return false;
         }
         let exceeded = self.is_exceeded();
-        // A lagging member can hold compaction back for long: a few entries aren't worth a flush.
+        // A lagging member can block compaction for a long time, so avoid repeated flushes that would each drop only a
+        // few entries.
         let worthwhile = through.since(self.anchor) >= self.policy.entries_max / WORTHWHILE
             || self.bytes_through(through) >= self.policy.bytes_max / WORTHWHILE;
         let needed = wanted.is_some_and(|wanted| wanted <= through);
@@ -169,7 +176,8 @@ impl LogCompactionTracker {
         wants
     }
 
-    /// The last entry to drop now, so that a restart has little to replay. Every member holds that entry.
+    /// Returns the last entry to drop if an early compaction is due, which leaves a restart little to replay. It drops
+    /// only entries that every member has.
     pub(crate) fn early(&self, now: u64, reach: CompactionLimits) -> Option<LogIndex> {
         let through = reach.limit.min(reach.held_by_all);
         let is_long = (self.policy.entries_max / EARLY_SHARE).max(EARLY_ENTRIES_MIN) <= through.since(self.anchor)
@@ -177,7 +185,8 @@ impl LogCompactionTracker {
         (is_long && self.has_paused(now)).then_some(through)
     }
 
-    /// The last entry to drop now for a gate that suggests `index`. Lagging members get `ticks_max` to catch up.
+    /// Returns the last entry to drop if the gate's suggestion to compact through `index` is due. Lagging members get
+    /// up to `ticks_max` to catch up first.
     pub(crate) fn suggested(&mut self, now: u64, reach: CompactionLimits, index: Option<LogIndex>) -> Option<LogIndex> {
         self.suggestion.take_if(|(oldest, _)| index.is_none() || *oldest <= self.anchor);
         let index = index?;
@@ -209,9 +218,11 @@ impl LogCompactionTracker {
         (self.anchor < through).then_some(through)
     }
 
-    /// The last entry to drop in the next step of a compaction, at most `limit`; `None` once it is finished.
+    /// Returns the last entry to drop in the next step of a compaction, at most `limit`; `None` once the compaction is
+    /// finished.
     ///
-    /// A step also drops twice as much as was appended during the previous one, so that no load outruns the compaction.
+    /// On top of its base size, a step drops twice as much as was appended during the previous step, so that compaction
+    /// keeps up with any write load.
     pub(crate) fn next_step(&mut self, limit: LogIndex) -> Option<LogIndex> {
         let CompactionStep::Compacting { through } = self.step else { return None };
         let (last, appended_bytes) = core::mem::replace(&mut self.at_last_step, (self.last, self.appended_bytes));
@@ -245,14 +256,15 @@ impl LogCompactionTracker {
         }
     }
 
-    /// The last entry to drop. The log can do without entries held by every member, entries older than the window, and
-    /// entries that the gate wants dropped.
+    /// Returns the last entry that a compaction would drop now, at most `reach.limit`. It drops entries that every
+    /// member has, entries too old to keep for lagging members, and entries up to `wanted`.
     fn through(&self, reach: CompactionLimits, wanted: Option<LogIndex>) -> LogIndex {
         let dispensable = reach.held_by_all.max(self.before_window()).max(wanted.unwrap_or_default());
         reach.limit.min(dispensable)
     }
 
-    /// The last entry before the window that is kept for lagging members.
+    /// Returns the last entry that is too old to keep for lagging members, according to `entries_kept` and
+    /// `bytes_kept`.
     fn before_window(&self) -> LogIndex {
         let by_entries = LogIndex(self.last.0.saturating_sub(self.policy.entries_kept));
         let mut bytes = self.marks.back().map_or(0, |(_, marked)| *marked);
@@ -263,7 +275,8 @@ impl LogCompactionTracker {
             bytes = bytes.saturating_add(*marked);
             self.policy.bytes_kept < bytes
         };
-        // The entries of the newest mark are kept, unless they would keep the log full.
+        // Skip the newest section: it is kept even if it exceeds `bytes_kept`, unless it would keep the log full
+        // (checked above).
         let by_bytes = self.marks.iter().rev().skip(1).find(too_old).map_or(LogIndex::ZERO, |(index, _)| *index);
         by_entries.max(by_bytes)
     }
@@ -310,23 +323,26 @@ const STEP_ENTRIES: u64 = 8_192;
 /// The approximate overhead of an entry in a log store, besides its body. It limits the number of small entries.
 const ENTRY_BYTES_MIN: u64 = 128;
 
-/// The limit of unapplied entries under a gate that sets none, unless the policy allows a longer log.
+/// The default limit on the bytes of unapplied entries, if the gate sets no log size limit. Twice the policy's
+/// `bytes_max` applies instead if that is more.
 const UNAPPLIED_BYTES_MIN: u64 = 512 << 20;
 
-/// The minimum number of marks in a log of `bytes_max` bytes.
+/// The minimum number of sections in which the size of a log of `bytes_max` bytes is tracked.
 const MARKS: u64 = 64;
 
-/// A compaction must drop at least this fraction (one eighth) of the policy's limits.
+/// A compaction triggered by the log's size must drop at least `entries_max` or `bytes_max` divided by this number.
 const WORTHWHILE: u64 = 8;
 
-/// An early compaction must drop this fraction of `entries_max`, or the bytes of one mark.
+/// An early compaction must drop at least `entries_max` divided by this number, or at least `bytes_max / MARKS` bytes.
 const EARLY_SHARE: u64 = 16;
 
-/// A shorter log is replayed quickly, whatever the policy.
+/// The minimum number of entries that justifies an early compaction, whatever the policy. Fewer are replayed quickly at
+/// a restart.
 const EARLY_ENTRIES_MIN: u64 = 4_096;
 const EARLY_BYTES_MIN: u64 = 4 << 20;
 
-/// The minimum time from one compaction to an optional one, which limits the flushes under load.
+/// Minimum ticks from one compaction to the next early or suggested one. This limits how often the state machine is
+/// flushed under load.
 const PAUSE_TICKS: u64 = 1_000;
 
 #[cfg(test)]

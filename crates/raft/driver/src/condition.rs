@@ -19,13 +19,14 @@ pub struct MemberHealthReport {
     pub is_log_full: bool,
     /// Whether the [gate is obstructed](crate::AppendGate::is_obstructed), or the log has an unreadable entry.
     pub is_obstructed: bool,
-    /// Leadership moves to the fit voter with the highest priority.
+    /// The member's leader priority. Leadership moves to the healthy voter with the highest priority.
     #[doc(hidden)]
     pub priority: i32,
-    /// Whether leadership must not move to the member because of its priority.
+    /// Whether the member currently declines to be made leader on account of its priority.
     #[doc(hidden)]
     pub declines_leadership: bool,
-    /// Whether an operator has chosen the report's receiver as the leader of this term, or of the next if the sender leads.
+    /// Whether an operator has chosen the report's receiver as leader: for the current term, or for the next term if
+    /// the sender is the current leader.
     #[doc(hidden)]
     pub has_chosen_leader: bool,
 }
@@ -40,22 +41,24 @@ pub(crate) struct LeadershipHints {
     pub(crate) priorities_differ: bool,
 }
 
-/// How long a leader's state machine may be behind a voter's before the leader hands over.
+/// How long a leader's state machine may lag behind another voter's before the leader transfers leadership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum LeaderLagLimit {
-    /// Three seconds, because the callers of all members wait for the leader's state machine.
+    /// Three seconds. The limit is short because requests on all members wait for the leader's state machine.
     Standard,
     /// This number of ticks.
     Ticks(u64),
-    /// The state machine is paused on purpose, and no other member waits for it. This time doesn't count later either.
+    /// No limit: the state machine is paused on purpose, and no other member waits for it. The time spent paused
+    /// doesn't count as lag afterwards either.
     Unlimited,
 }
 
-/// The recent reports of the other members.
+/// The recent health reports of the other members.
 #[derive(Debug)]
 pub(crate) struct PeerHealthReports {
-    /// The ticks for which a report counts, and for which a member may be behind another one.
+    /// The number of ticks for which a report stays valid, and for which a member may lag before it counts as unfit to
+    /// lead.
     pub(crate) tolerance: u64,
     members: BTreeMap<NodeId, ReceivedHealthReport>,
 }
@@ -64,13 +67,14 @@ pub(crate) struct PeerHealthReports {
 struct ReceivedHealthReport {
     tick: u64,
     condition: MemberHealthReport,
-    /// An entry that the reporting member has applied and the local member hasn't.
+    /// Tracks how long the reporting member's applied index has been ahead of the local one.
     lead: LogGap,
-    /// An entry that the local member has applied and the reporting member hasn't.
+    /// Tracks how long the reporting member's applied index has been behind the local one.
     lag: LogGap,
 }
 
-/// The oldest known entry that one member has reached and another hasn't, with the tick since which that is known.
+/// The oldest known entry that one member has applied and another hasn't, with the tick at which the gap was first
+/// seen; `None` if there is no gap.
 #[derive(Debug, Default)]
 pub(crate) struct LogGap(Option<(LogIndex, u64)>);
 
@@ -107,7 +111,8 @@ impl PeerHealthReports {
         self.members.values_mut().for_each(|report| report.lead = LogGap::default());
     }
 
-    /// Whether `node` is known to keep up with the log, although its gate may be obstructed.
+    /// Whether `node`'s latest report shows neither a full log nor a long apply lag. Ignores whether the node is
+    /// obstructed, and is false without a report.
     pub(crate) fn keeps_up(&self, node: NodeId) -> bool {
         let keeps_up = |ReceivedHealthReport { tick, condition, lag, .. }: &ReceivedHealthReport| {
             !condition.is_log_full && lag.age(*tick) < self.tolerance
@@ -115,12 +120,14 @@ impl PeerHealthReports {
         self.members.get(&node).is_some_and(keeps_up)
     }
 
-    /// Whether nothing is known that would keep `node` from leading. A member without a report counts as fit.
+    /// Whether `node` is fit to lead: it has reported no obstruction, full log or long apply lag. A member without a
+    /// report counts as fit.
     pub(crate) fn is_fit(&self, node: NodeId) -> bool {
         self.members.get(&node).is_none_or(|report| !report.condition.is_obstructed && self.keeps_up(node))
     }
 
-    /// Whether `node` is known to be a good replacement for a healthy leader, which needs more than being fit.
+    /// Whether `node`'s report shows that it could replace a healthy leader: it is fit to lead, has little apply lag,
+    /// and doesn't decline leadership.
     pub(crate) fn is_ready(&self, node: NodeId) -> bool {
         self.members.contains_key(&node) && self.may_be_ready(node)
     }
@@ -141,7 +148,8 @@ impl PeerHealthReports {
         self.members.values().all(|report| report.condition.priority == priority)
     }
 
-    /// The members that an operator can't choose as the leader. An obstruction may be long over, so it doesn't count.
+    /// Returns the members that an operator can't choose as leader, because they reported a full log or a long apply
+    /// lag. A reported obstruction is ignored, since it may have ended long ago.
     pub(crate) fn unfit(&self) -> impl Iterator<Item = NodeId> {
         self.members.keys().copied().filter(|node| !self.keeps_up(*node))
     }
@@ -158,9 +166,9 @@ impl PeerHealthReports {
         self.members.values().any(|report| report.condition.is_log_full)
     }
 
-    /// Whether the leader with this `status` needs a member with a full log for its quorum.
+    /// Whether the leader with this `status` can reach a quorum only with a member whose log is full.
     ///
-    /// Further commands would then be stuck in the log, and would block every later membership change.
+    /// Further commands would then stay uncommitted, and would block every later membership change.
     pub(crate) fn quorum_needs_full_log(&self, status: &Status, silence_max: u32) -> bool {
         let is_full = |node: &NodeId| self.members.get(node).is_some_and(|report| report.condition.is_log_full);
         let is_up = |node: &NodeId| status.progress.get(node).is_none_or(|peer| peer.silent_ticks < silence_max);

@@ -11,16 +11,16 @@ pub struct ReplicaOptions {
     pub core: Config,
     /// When the log is compacted.
     pub compaction: CompactionPolicy,
-    /// Bytes of bodies of durable entries kept in memory, so that a slightly lagging follower needs no disk reads.
-    /// Entries that aren't durable yet are kept whatever the size. Default 16 MiB.
+    /// Maximum total body size of the durable entries cached in memory, so that a slightly lagging follower needs no
+    /// disk reads. Entries that aren't durable yet are kept whatever the size. Default 16 MiB.
     pub recent_bytes_max: u64,
-    /// Durable entries kept in memory. Default 16,384.
+    /// Maximum number of durable entries cached in memory. Default 16,384.
     pub recent_entries_max: usize,
-    /// Bytes of bodies held back by the gate; an append beyond this limit is dropped, and sent again by the leader. A
-    /// single append always fits. Default 16 MiB.
+    /// Maximum total body size of the appends that wait for the gate to admit them. An append beyond this limit is
+    /// dropped, and the leader sends it again. A single append always fits. Default 16 MiB.
     pub held_bytes_max: u64,
-    /// Bytes of bodies handed to the state machine and not yet applied; further committed entries are read from the log
-    /// when due. Default 32 MiB.
+    /// Maximum total body size of the unapplied entries queued in memory for the state machine. Further committed
+    /// entries are read from the log when they are applied. Default 32 MiB.
     pub apply_bytes_max: u64,
 }
 
@@ -38,13 +38,13 @@ pub struct ReplicaOptions {
 /// A gate [without snapshots](crate::SnapshotSupport::Absent) keeps entries beyond these limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CompactionPolicy {
-    /// Entries in the log. Default 100,000.
+    /// The number of log entries above which a compaction starts. Default 100,000.
     pub entries_max: u64,
-    /// Bytes of bodies in the log. Default 256 MiB.
+    /// The total size of entry bodies above which a compaction starts. Default 256 MiB.
     pub bytes_max: u64,
-    /// Entries kept for lagging members; less than `entries_max`. Default 50,000.
+    /// Maximum number of entries that a compaction keeps for lagging members; less than `entries_max`. Default 50,000.
     pub entries_kept: u64,
-    /// Bytes of bodies kept for lagging members; less than `bytes_max`. Default 128 MiB.
+    /// Maximum total body size that a compaction keeps for lagging members; less than `bytes_max`. Default 128 MiB.
     pub bytes_kept: u64,
     /// Ticks after which a log of any size is compacted. Default 60,000 (10 minutes).
     pub ticks_max: u64,
@@ -60,21 +60,22 @@ pub struct DriverConfig {
     /// The maximum number of ticks that a pause of the loop counts for. A process that was suspended for a minute
     /// couldn't receive heartbeats, so the pause says nothing about the leader. Default 3.
     pub ticks_per_pause_max: u32,
-    /// Proposals in the queue or in the log and not yet applied; further callers wait. Default 4,096.
+    /// Maximum number of proposals that are queued or in the log, but not yet applied; further callers wait. Default
+    /// 4,096.
     pub proposals_max: usize,
-    /// The total body bytes of proposals that aren't applied yet; further callers wait. A larger body is refused.
-    /// Default 64 MiB, at most `u32::MAX`. The [outbox](crate::Outbox::body_bytes_max) may have a lower limit for one
-    /// body.
+    /// Maximum total body size of the proposals that aren't applied yet; further callers wait. A larger body is
+    /// refused. Default 64 MiB, at most `u32::MAX`. The [outbox](crate::Outbox::body_bytes_max) may have a lower limit
+    /// for one body.
     pub proposal_bytes_max: u32,
-    /// Bytes of bodies in peers' messages that wait for the loop; further messages are dropped, as by a network.
-    /// Default 32 MiB.
+    /// Maximum total body size of the peer messages queued for the driver loop; further messages are dropped, as a
+    /// network might drop them. Default 32 MiB.
     pub message_bytes_max: usize,
-    /// Peers' messages that wait for the loop; further messages are dropped. Default 8,192.
+    /// Maximum number of peer messages queued for the driver loop; further messages are dropped. Default 8,192.
     pub messages_max: usize,
     /// Ticks after a loss of leadership until an undecided proposal becomes [`Unknown`](crate::ProposeError::Unknown).
     /// Default 200 (2 s).
     pub unknown_after_ticks: u32,
-    /// Ticks that a shutdown waits for another leader. Default 60 (600 ms).
+    /// Maximum ticks that a leader's shutdown waits for another member to take over. Default 60 (600 ms).
     pub handover_ticks_max: u32,
 }
 

@@ -1,15 +1,16 @@
 //! Handles two logs with different digests at the same position, by verifying the local log.
 //!
-//! Only one leader fills a position (term and index), and only once. A leader with another digest there proves that one
-//! of the two logs is damaged or foreign. To find the wrong log, the local log is read back and hashed again from its
-//! compacted end, since a digest covers all earlier entries. Meanwhile nothing is acknowledged and nothing is
-//! truncated: the local entries may be the last copy of committed ones. Whatever the result, the member stops; if the
-//! local log is intact, only once the leader repeats the contradiction.
+//! Only one leader writes an entry at a position (term and index), and only once. If a leader sends a different digest
+//! for that position, one of the two logs is damaged or belongs to another cluster. To find out which, the local log is
+//! read back and hashed again from its compaction point, since a digest covers all earlier entries. Meanwhile nothing
+//! is acknowledged and nothing is truncated: the local entries may be the last copy of committed ones. The member then
+//! stops, whatever the result. If the local log is intact, it stops only when the leader sends the conflicting digest
+//! again.
 
 use blockraft_types::{ChainDigest, LogIndex, NodeId, Position};
 use thiserror::Error;
 
-/// Another member's log has another digest at a position of the local log.
+/// A conflict between the local log and another member's log: they have different digests at the same position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("node {from} has the digest {theirs:?} at entry {position}, this log has {ours:?}: {finding}")]
 pub struct LogContradiction {
@@ -38,8 +39,8 @@ pub enum LogCheckResult {
     /// log again.
     #[error("the digest in memory differs from the one in the log on disk")]
     Misremembered,
-    /// The local log is as written, as far as hashing tells, and so is the other log: no disk is the cause. Possible
-    /// causes are two clusters under the same name, or a bug.
+    /// The local log passed its hash check, as did the other log, so disk damage isn't the cause. Possible causes are
+    /// two clusters with the same name, or a bug.
     #[error("the local log passed its hash check: suspect two clusters with one id, or a bug")]
     Intact,
 }

@@ -10,9 +10,9 @@ pub(crate) struct LogDamageTracker {
     entries: BTreeMap<LogIndex, String>,
     /// The followers of this leader whose next append needs an unreadable entry.
     stranded: BTreeMap<NodeId, LogIndex>,
-    /// The tick since which the log has been damaged.
+    /// The tick at which the current damage was first detected.
     since: u64,
-    /// The number of failed reads since the log has been damaged.
+    /// The number of failed reads since the current damage was first detected.
     failures: u32,
     next_read: u64,
     next_alarm: u64,
@@ -35,16 +35,18 @@ impl LogDamageTracker {
         is_due
     }
 
-    /// Forgets the entries that have left the log, or were read after all.
+    /// Forgets the damaged entries for which `is_gone` returns true: those that were removed from the log, or later
+    /// read successfully.
     pub(crate) fn remove(&mut self, is_gone: impl Fn(LogIndex) -> bool) {
         self.entries.retain(|index, _| !is_gone(*index));
         self.stranded.retain(|_, index| !is_gone(*index));
     }
 
-    /// Where a read from `first` to `last` for the follower `to` must end, so that it includes no known damage.
+    /// Returns the last index of `first..=last` that can be read for the follower `to` without reaching an entry known
+    /// to be damaged.
     ///
-    /// `None` if `first` itself is damaged, which strands the follower. Read errors can be transient, so that entry is
-    /// still read now and then.
+    /// Returns `None` if `first` itself is damaged, and records that the follower is blocked on it. Read errors can be
+    /// transient, so the read is still allowed now and then.
     pub(crate) fn limit_read(&mut self, now: u64, to: NodeId, first: LogIndex, last: LogIndex) -> Option<LogIndex> {
         if self.entries.contains_key(&first) && now < self.next_read {
             self.stranded.insert(to, first);
@@ -71,12 +73,12 @@ impl LogDamageTracker {
         index
     }
 
-    /// The first entry that a follower waits for.
+    /// The first unreadable entry that a follower needs.
     pub(crate) fn first_awaited(&self) -> Option<LogIndex> {
         self.stranded.values().min().copied()
     }
 
-    /// The stranded followers, each with the error of its entry.
+    /// Returns the followers that are blocked on an unreadable entry, each with that entry's read error.
     pub(crate) fn stranded(&self) -> BTreeMap<NodeId, String> {
         self.stranded.iter().filter_map(|(node, index)| Some((*node, self.entries.get(index)?.clone()))).collect()
     }
@@ -86,9 +88,10 @@ impl LogDamageTracker {
     }
 }
 
-/// The pause before a damaged entry is read again. It doubles from 0.2 s to 51 s, at 10 ms a tick.
+/// The initial delay, in ticks, before a damaged entry is read again. It doubles with each failure, from 0.2 s to 51 s
+/// at 10 ms per tick.
 const RETRY_TICKS: u64 = 20;
 const DOUBLINGS_MAX: u32 = 8;
 
-/// The minimum time between two alarms: a minute.
+/// Minimum ticks between two alarms about unreadable entries: one minute at 10 ms per tick.
 const ALARM_TICKS: u64 = 6_000;

@@ -53,7 +53,7 @@ use crate::stop::StopReason;
 #[derive(Debug)]
 pub struct Driver;
 
-/// The parts of a driver.
+/// The components and initial state needed to start a driver.
 #[derive(Debug)]
 pub struct DriverParts<SM: StateMachine, G: AppendGate> {
     /// The member's id.
@@ -65,14 +65,14 @@ pub struct DriverParts<SM: StateMachine, G: AppendGate> {
     pub membership: Membership,
     /// The index of the entry with `membership`; zero for the initial configuration.
     pub membership_index: LogIndex,
-    /// Bytes of bodies in the log, by the last entry of each section, in order. If this is empty, the driver reads the
-    /// log to measure it.
+    /// The log's size in consecutive sections: each item is a section's last index and the total size of its entry
+    /// bodies. If this is empty, the driver reads the log to measure it.
     pub log_sizes: Vec<(LogIndex, u64)>,
     /// 8 random bytes from the operating system, fresh at every start, to keep the election timeouts of members apart.
     pub seed: u64,
     /// The node's log.
     pub log: LogThread,
-    /// Sends the messages.
+    /// Sends Raft messages to peers.
     pub outbox: Arc<dyn Outbox>,
     /// Applies committed entries.
     pub state_machine: SM,
@@ -228,8 +228,8 @@ impl Driver {
             tick: 0,
             leaving: None,
             contradicted: None,
-            // The span omits the term: a field that is recorded again appears beside its old value, in every later log
-            // line of the node.
+            // The span omits the term, because it changes: a span field that is recorded again is printed next to its
+            // old value in every later log line.
             span: info_span!("raft", node = node.0, group = group.0),
         };
         Ok((raft, apply))
@@ -253,7 +253,7 @@ struct DriverLoop<O, G: AppendGate> {
     shared: Arc<SharedDriverState<O, G::Event>>,
     now: fn() -> Instant,
     clock: TickClock,
-    /// A reused buffer, which is empty between iterations of the loop.
+    /// A reusable buffer for the replica's effects. It is empty between iterations of the loop.
     effects: Vec<Effect>,
     log: LogThread,
     client: Arc<dyn LogReportReceiver>,
@@ -266,7 +266,8 @@ struct DriverLoop<O, G: AppendGate> {
     changes: BTreeMap<MembershipChangeTicket, ChangeResponder>,
     newest_ticket: u64,
     tick: u64,
-    /// The tick at which a shutdown stops waiting for another leader.
+    /// Set once shutdown has begun: the tick at which the loop stops waiting for another member to take over
+    /// leadership.
     leaving: Option<u64>,
     /// Set when another member's log contradicts the local log: the loop exits after the current iteration.
     contradicted: Option<StopReason>,
@@ -294,13 +295,14 @@ fn run<O: Send, G: AppendGate>(mut raft: DriverLoop<O, G>, apply: ApplyThread) {
     end(raft, apply, turned.unwrap_or(PANICKED));
 }
 
-/// Responds to all remaining callers and publishes `reason`. After a panic, the loop's state has no other use.
+/// Shuts the driver down: responds to all remaining callers and publishes `reason`. After a panic, this is the only
+/// code that may use the loop's state.
 fn end<O: Send, G: AppendGate>(mut raft: DriverLoop<O, G>, apply: ApplyThread, reason: StopReason) {
     let shared = Arc::clone(&raft.shared);
     let _entered = raft.span.clone().entered();
     raft.log.unregister(shared.group);
-    // A proposal that the core has neither accepted nor refused never left this thread. After a panic in the middle of
-    // an iteration, its outcome is unknown.
+    // Proposals that the core has neither accepted nor refused were never written or sent, so they fail with `Stopped`.
+    // After a panic in the middle of an iteration, that isn't certain, so their outcome is `Unknown`.
     let stop_error = match reason {
         StopReason::Panicked { .. } => ProposeError::Unknown { reason: Unknown::Stopped },
         _ => ProposeError::Stopped,
@@ -448,7 +450,8 @@ impl<O: Send, G: AppendGate> DriverLoop<O, G> {
         self.replica.step(event);
     }
 
-    /// Performs effects until none are left: an append that can't be sent is a new event, with new effects.
+    /// Performs the replica's effects until none are left. This takes a loop, because a failed send of an append is fed
+    /// back as an event, which can cause new effects.
     fn perform_all(&mut self, apply: &ApplyThread) {
         let mut effects = core::mem::take(&mut self.effects);
         loop {
@@ -532,7 +535,7 @@ impl<O: Send, G: AppendGate> DriverLoop<O, G> {
         trace!(peer = to.0, message = message.name(), "sent");
         let carries_entries = !bodies.is_empty();
         let dispatch = self.outbox.send(to, self.shared.group, message, bodies);
-        // Only lost entries need a report: the core repeats all other messages anyway.
+        // Tell the core only about dropped messages that contain entries: it resends all other messages anyway.
         if dispatch == SendOutcome::Dropped && carries_entries {
             self.replica.step(ReplicaEvent::Undelivered { to });
         }
@@ -586,7 +589,8 @@ impl<O: Send, G: AppendGate> DriverLoop<O, G> {
     }
 }
 
-/// How long a leader may be behind another voter, or have a full log, before it hands over.
+/// How long a leader's state machine may lag behind another voter's, or its log may stay full, before it transfers
+/// leadership.
 const TOLERANCE: Duration = Duration::from_secs(3);
 
 const APPLY_TIME_AT_SHUTDOWN: Duration = Duration::from_secs(2);

@@ -15,7 +15,7 @@ use crate::status::RoleStatus;
 /// Perform effects in order. Results come back as later [`ReplicaEvent`](crate::ReplicaEvent)s.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Send the message, now or never. `bodies` belong to an append's entries, one for each head.
+    /// Send the message now, or drop it. For an append, `bodies` has one body for each entry in the message.
     Send {
         /// The receiver.
         to: NodeId,
@@ -32,8 +32,8 @@ pub enum Effect {
         /// The last entry covered by the snapshot.
         anchor: Anchor,
     },
-    /// Drop all entries of the log and let the log begin after `anchor`, after all earlier batches. The next effect for
-    /// the log is a batch whose receipt also confirms the reset.
+    /// After all earlier batches, drop all entries of the log and restart it after `anchor`. There is no direct
+    /// response: the next effect for the log is a batch, whose receipt also confirms the reset.
     Reset {
         /// The new start of the log.
         anchor: Anchor,
@@ -55,14 +55,14 @@ pub enum Effect {
     Apply(ApplyRange),
     /// The proposal is in the log; the outcome is undecided until an entry is applied at the same index.
     Accepted {
-        /// The proposal.
+        /// The proposal's ticket.
         ticket: ProposalTicket,
         /// The position in the log.
         position: Position,
     },
     /// The proposal is not in the log and never will be.
     Refused {
-        /// The proposal.
+        /// The proposal's ticket.
         ticket: ProposalTicket,
         /// Why the proposal was refused.
         reason: ProposalRejection,
@@ -71,14 +71,14 @@ pub enum Effect {
     },
     /// The read is linearizable once `index` is applied, here or wherever the read is served.
     ReadSafe {
-        /// The read.
+        /// The read request's ticket.
         ticket: ReadTicket,
         /// The index to wait for.
         index: LogIndex,
     },
-    /// The read can't be confirmed here.
+    /// This member can't provide a read index for the request.
     ReadRefused {
-        /// The read.
+        /// The read request's ticket.
         ticket: ReadTicket,
         /// Why the read was refused.
         reason: ReadRefusal,
@@ -105,14 +105,14 @@ pub enum Effect {
     Alarm(DriverAlarm),
 }
 
-/// Committed entries that are durable here.
+/// A range of entries to apply, all committed and durable on this member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ApplyRange {
     /// The first entry.
     pub first: LogIndex,
     /// The last entry.
     pub last: Position,
-    /// The entries, or `None` when not all are in memory: then read the log.
+    /// The entries, or `None` if some aren't in memory and the range must be read from the log.
     pub entries: Option<Vec<Entry>>,
 }
 
@@ -123,21 +123,21 @@ pub struct LogReadId(pub u64);
 /// The result of a read of log entries.
 pub type RangeResult = Result<Vec<Entry>, ReadError>;
 
-/// A condition that should never occur.
+/// An abnormal condition to report to the operator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum DriverAlarm {
     /// An alarm of the core.
     Core(CoreAlarm),
-    /// A member sent an append with a body that doesn't match its head. The append was dropped.
+    /// A member sent an append with an entry body that doesn't match the entry's metadata. The append was dropped.
     ForeignBody {
         /// The sender.
         from: NodeId,
         /// The entry.
         position: Position,
     },
-    /// Entries for a follower couldn't be read from the log, or differ from the entries that the core meant. No append
-    /// was sent. Raised at most once a minute.
+    /// Entries for a follower couldn't be read from the log, or differ from the entries that the core expected. No
+    /// append was sent. Raised at most once a minute.
     UnreadableRange {
         /// The follower.
         to: NodeId,
@@ -155,8 +155,8 @@ pub enum DriverAlarm {
     },
     /// The oldest persist batch has been in flight for at least the longest election timeout.
     PersistStalled,
-    /// The leader asks another voter to lead, because its gate is obstructed, its log stays full or is damaged, or its
-    /// state machine is far behind that voter's.
+    /// The leader asks another voter to take over, because the leader can't store payloads, its log stays full or is
+    /// damaged, or its state machine is far behind that voter's.
     ObstructedLeader {
         /// The voter that is asked.
         to: NodeId,
@@ -164,20 +164,21 @@ pub enum DriverAlarm {
     /// The log has a configuration that the state machine isn't known to
     /// [store](crate::StateMachine::stored_membership).
     UnstoredMembership {
-        /// The entry.
+        /// The index of the configuration entry.
         index: LogIndex,
     },
-    /// The log exceeds its limits, because a member lags and the gate has no snapshots.
+    /// The log exceeds its compaction limits, because a lagging member still needs old entries and the gate doesn't
+    /// support snapshots.
     LogKeptForMember {
         /// The first entry that some member may lack.
         index: LogIndex,
     },
-    /// This member needs a snapshot to catch up, and the gate has none.
+    /// This member needs a snapshot to catch up, but its gate doesn't support snapshots.
     NoSnapshot,
     /// The log has stayed at its [limit](crate::AppendGate::log_bytes_max), because the state machine doesn't apply
     /// or flush fast enough.
     LogFull {
-        /// Bytes of bodies in the log.
+        /// The total size of the entry bodies in the log.
         bytes: u64,
         /// The last applied entry.
         applied: LogIndex,

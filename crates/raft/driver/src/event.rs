@@ -12,13 +12,13 @@ use crate::effect::{LogReadId, RangeResult};
 pub enum ReplicaEvent<E> {
     /// A tick has passed.
     Tick,
-    /// A message arrived from the member `from`, as proved by the transport.
+    /// A message arrived from the member `from`, whose identity the transport has verified.
     Received {
         /// The sender.
         from: NodeId,
         /// The message.
         message: Message,
-        /// The bodies of an append's entries, one for each head.
+        /// For an append, one body for each entry in the message.
         bodies: Vec<Bytes>,
     },
     /// A message to a peer was dropped before it was sent.
@@ -26,8 +26,8 @@ pub enum ReplicaEvent<E> {
         /// The peer.
         to: NodeId,
     },
-    /// A command for the log. The response is [`Accepted`](crate::Effect::Accepted) or
-    /// [`Refused`](crate::Effect::Refused), once.
+    /// Proposes a command. The replica responds exactly once, with [`Accepted`](crate::Effect::Accepted) or
+    /// [`Refused`](crate::Effect::Refused).
     Propose {
         /// The caller's id for the proposal, never used before.
         ticket: ProposalTicket,
@@ -36,15 +36,16 @@ pub enum ReplicaEvent<E> {
         /// The command.
         body: Bytes,
     },
-    /// A membership change. The response is [`ChangeResponse`](crate::Effect::ChangeResponse), once.
+    /// Requests a membership change. The replica responds exactly once, with
+    /// [`ChangeResponse`](crate::Effect::ChangeResponse).
     ChangeMembership {
         /// The caller's id for the change, never used before.
         ticket: MembershipChangeTicket,
         /// The requested change.
         change: MembershipChange,
     },
-    /// A request for a read index. The response is [`ReadSafe`](crate::Effect::ReadSafe) or
-    /// [`ReadRefused`](crate::Effect::ReadRefused), once.
+    /// Requests a read index. The replica responds exactly once, with [`ReadSafe`](crate::Effect::ReadSafe) or
+    /// [`ReadRefused`](crate::Effect::ReadRefused).
     Read {
         /// The caller's id for the read, never used before.
         ticket: ReadTicket,

@@ -52,7 +52,7 @@ use blockraft_types::{
 use bytes::Bytes;
 use thiserror::Error;
 
-/// The state of a group in the log and the state machine of one stopped member.
+/// What a forced recovery needs to know about one stopped member, read from its log and its state machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SurvivorState {
     /// The member.
@@ -67,33 +67,33 @@ pub struct SurvivorState {
     pub committed: LogIndex,
     /// The lost tail of the log, if the log has detected a loss.
     pub lost_tail: Option<LostLogTail>,
-    /// The state machine's position, if the log lacks that entry.
+    /// The state machine's applied position, if the log doesn't contain that entry.
     beyond_log: Option<Position>,
     /// The chain digest at `last`.
     chain: ChainDigest,
     /// The configuration at the state machine's position.
     committed_membership: Membership,
-    /// The later configurations in the log, in order.
+    /// The configurations in the log after `committed_membership`, oldest first.
     later_memberships: Vec<Membership>,
 }
 
 /// The result of planning a forced recovery.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ForcedRecoveryPlan {
-    /// The survivor is already the only voter, and the members named as lost are removed.
+    /// Nothing to do: the survivor is already the only voter, and the members listed as lost are already removed.
     AlreadySo,
-    /// The batch has to be appended.
+    /// The recovery requires appending this batch to the survivor's log.
     Append(Box<ForcedRecoveryBatch>),
 }
 
 /// The batch that lets a survivor continue alone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ForcedRecoveryBatch {
-    /// The survivor's term and vote from then on.
+    /// The survivor's term and vote after the recovery.
     pub hard_state: HardState,
     /// The configuration entry in which the survivor is the only member.
     pub entry: Entry,
-    /// The removed members: all members named as lost, and all others but the survivor.
+    /// The members that the recovery removes: those listed as lost, and all others except the survivor.
     pub removed: BTreeSet<NodeId>,
 }
 
@@ -101,39 +101,39 @@ pub struct ForcedRecoveryBatch {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ForcedRecoveryRefusal {
-    /// The active configuration doesn't name this member, so the group can't continue from its log.
+    /// This node isn't a member of the active configuration, so the group can't continue from its log.
     #[error("node {node} is not a member of the group, according to its own log")]
     NotAMember {
         /// The member.
         node: NodeId,
     },
-    /// The active configuration names the member with another data directory.
+    /// The active configuration records a different incarnation (data directory) for this member.
     #[error("the members have recorded a different data directory for node {node}")]
     OtherIncarnation {
         /// The member.
         node: NodeId,
     },
-    /// The survivor was named as lost, which is allowed only if it is the only member.
+    /// The survivor was listed as lost, which is allowed only if it is the only member.
     #[error("node {node} is the survivor, so it can't be listed as lost")]
     SurvivorLost {
         /// The survivor.
         node: NodeId,
     },
-    /// A node named as lost isn't a member: it was removed before, or never added.
+    /// A node listed as lost isn't a member: it was removed before, or never added.
     #[error("node {node} isn't a member: it was removed before, or never was one")]
     UnknownLost {
-        /// The named node.
+        /// The node that was listed as lost.
         node: NodeId,
     },
-    /// A node named as lost has an id so far beyond all assigned ids that the id must be a typing error.
+    /// A node listed as lost has an id so far beyond all assigned ids that it must be a typing error.
     #[error("node {node} can't be a member: the highest id that the survivor knows is {known}")]
     ImplausibleLost {
-        /// The named node.
+        /// The node that was listed as lost.
         node: NodeId,
         /// The highest id that the survivor knows of.
         known: NodeId,
     },
-    /// The remaining voters can elect a leader.
+    /// No recovery is needed: the remaining voters can still elect a leader.
     #[error(
         "recovery refused, it isn't needed: without the nodes named as lost, the voters {} are a quorum still. If one of them can't \
          vote any more, since its disk lost something, name it as lost too",
@@ -156,7 +156,7 @@ pub enum ForcedRecoveryRefusal {
         /// The other voters not named as lost.
         voters: BTreeSet<NodeId>,
     },
-    /// No higher term exists.
+    /// The recovery's new term would overflow a `u64`.
     #[error("the term can't be increased beyond {term}")]
     NoTermLeft {
         /// The highest term seen.
@@ -204,7 +204,7 @@ impl SurvivorState {
     }
 
     /// The last entry whose effect a recovery keeps: the end of the log, or the state machine's position if the log
-    /// lacks that entry. The member with the greatest reach is the best survivor.
+    /// lacks that entry. The member for which this is highest is the best survivor.
     #[must_use]
     pub fn reach(&self) -> Position {
         self.beyond_log.unwrap_or(self.last)
@@ -218,8 +218,8 @@ impl SurvivorState {
 
     /// Plans to continue with this member alone, after an operator declared the members `lost` permanently gone.
     ///
-    /// The set may contain members unknown to the survivor, added during its absence. A group's only member may name
-    /// itself, if it continues from an old copy of its data.
+    /// The set may contain members unknown to the survivor, added during its absence. A group's only member may list
+    /// itself as lost, if it continues from an old copy of its data.
     ///
     /// # Errors
     ///
@@ -273,8 +273,9 @@ impl SurvivorState {
         Ok(())
     }
 
-    /// Checks that the remaining voters can't elect a leader. A survivor whose log lost its tail doesn't vote, so it
-    /// doesn't count, and no remaining voter may be able to hold the lost entries.
+    /// Checks that a forced recovery is needed, because the remaining voters can't elect a leader. A survivor whose log
+    /// lost its tail doesn't vote, so it doesn't count. Such a survivor is refused if any other voter remains, since
+    /// that voter may have the lost entries.
     fn check_need(&self, lost: &BTreeSet<NodeId>) -> Result<(), ForcedRecoveryRefusal> {
         let bereft = self.lost_tail.map(|_| self.node);
         let is_left = |node: &NodeId| !lost.contains(node) && Some(*node) != bereft;
@@ -302,9 +303,9 @@ impl SurvivorState {
         let removed_before = self.memberships().filter_map(|membership| membership.removed_through).max();
         let active_membership = self.membership();
         let addresses = active_membership.addresses.iter().filter(|(node, _)| **node == self.node);
-        // An ordinary change that leaves the survivor alone ends with the same configuration, and the leader then sends
-        // its log to the removed members, to tell them of the change. Consuming an extra node id makes a forced
-        // recovery distinguishable from such a change.
+        // Skip one node id, to make a forced recovery distinguishable from an ordinary change that removes all other
+        // members. Both would otherwise end with the same configuration, and after an ordinary change the leader sends
+        // its log to the removed members to notify them.
         let looks_ordinary = !removed.is_empty() && active_membership.voters.keys().eq([&self.node]);
         let unused = self.memberships().map(Membership::next_id).max().filter(|_| looks_ordinary);
         let membership = Membership {
@@ -339,10 +340,10 @@ fn names(nodes: &BTreeSet<NodeId>) -> String {
     nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }
 
-/// How far the survivor's new term is beyond all terms that the survivor has seen.
+/// The amount that a forced recovery adds to the highest term that the survivor has seen.
 pub const TERMS_AHEAD: u64 = 1_000_000_000;
 
-/// How far the id of a lost node may be beyond the highest id known to the survivor.
+/// The maximum amount by which the id of a node listed as lost may exceed the highest id known to the survivor.
 const IDS_AHEAD_MAX: u64 = 1_000;
 
 #[cfg(test)]

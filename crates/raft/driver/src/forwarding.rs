@@ -1,6 +1,6 @@
-//! The route of a batch of commands to the leader, and the leader's response.
+//! Routes a batch of commands to the leader, and builds the leader's response.
 //!
-//! A batch is sent once and names the leader's term; in any other term the leader refuses the batch. A late batch is
+//! A batch is sent once and includes the leader's term; in any other term the leader refuses the batch. A late batch is
 //! therefore never proposed after its sender has given up.
 
 use blockraft_types::frames::node::{ForwardResult, ProposalRejection};
@@ -30,7 +30,7 @@ pub enum ForwardRoute {
 }
 
 impl ForwardRoute {
-    /// The destination for a batch from `node` in the given role.
+    /// Returns where `node` must send a batch, given its current role and known leader.
     #[must_use]
     pub fn of(node: NodeId, role: RoleStatus) -> Self {
         match role {
@@ -53,7 +53,7 @@ pub fn forward_result_of(error: ProposeError) -> ForwardResult {
     }
 }
 
-/// Converts the driver's reason to the reason in messages between nodes.
+/// Converts the driver's reason for rejecting a proposal to the one sent between nodes.
 const fn wire_reason(reason: DriverNotProposed) -> ProposalRejection {
     match reason {
         DriverNotProposed::OtherTerm { term } => ProposalRejection::OtherTerm { term },
@@ -64,7 +64,8 @@ const fn wire_reason(reason: DriverNotProposed) -> ProposalRejection {
         DriverNotProposed::Full | DriverNotProposed::Gate(GateRefusal::Later(_)) => ProposalRejection::Overloaded,
         DriverNotProposed::Gate(GateRefusal::NoSpace) => ProposalRejection::DiskFull,
         DriverNotProposed::ShuttingDown => ProposalRejection::Stopping,
-        // An overwritten entry will never commit: its commands may be proposed again, by the current leader.
+        // This includes an overwritten entry: it will never commit, so its commands may safely be proposed again at the
+        // current leader.
         _ => ProposalRejection::NotLeader,
     }
 }

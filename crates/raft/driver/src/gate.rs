@@ -1,8 +1,8 @@
-//! The gate: decides when an entry may enter the member's log.
+//! The append gate, which decides when an entry may enter the member's log.
 //!
-//! *Payload first*: an entry enters a log only after the payloads named in the entry are durable on the member, so that
-//! a log prefix implies its payloads. The driver knows nothing of payloads: it asks an [`AppendGate`] how many of the
-//! next entries may enter, and holds the rest back in order.
+//! *Payload first*: an entry enters a log only after the payloads that it references are durable on the member, so a
+//! member has the payloads of every entry in its log. The driver knows nothing of payloads: it asks an [`AppendGate`]
+//! how many of the next entries may enter, and queues the rest in order.
 
 use core::convert::Infallible;
 
@@ -28,11 +28,11 @@ pub trait AppendGate: Send + 'static {
     /// The gate's own events, sent with [`DriverHandle::gate`](crate::DriverHandle::gate).
     type Event: Send + 'static;
 
-    /// Returns how many of `entries`, counted from the front, may enter now.
+    /// Returns how many of `entries`, counted from the front, may enter the log now.
     ///
-    /// The entries are contiguous, from the present leader, with bodies that match their heads. The gate takes a lease
-    /// for each admitted entry. The driver asks again for the rest when [`AppendGateUpdates::held`] says so, never with other
-    /// entries in front.
+    /// The entries are contiguous, come from the current leader, and have bodies that match their metadata. The gate
+    /// takes a lease for each admitted entry. The driver offers the rest again when [`AppendGateUpdates::held`] asks it
+    /// to, and never puts other entries in front of them.
     fn admit(&mut self, entries: &[Entry]) -> usize;
 
     /// Whether a proposal of this member may enter the log.
@@ -52,9 +52,10 @@ pub trait AppendGate: Send + 'static {
     /// The last entry that the gate doesn't need any more: the log may be compacted through this entry.
     fn compaction_floor(&self) -> LogIndex;
 
-    /// The entry through which the log has to be compacted before the gate can free space that it is short of.
+    /// The entry through which the log must be compacted so that the gate can free space that it urgently needs.
     ///
-    /// The log is then compacted so far as soon as possible, however short it is. `None` while the gate can wait.
+    /// The driver then compacts through that entry as soon as possible, however short the log is. `None` if the gate
+    /// isn't short of space.
     fn compaction_wanted(&self) -> Option<LogIndex>;
 
     /// The entry through which a compaction would free much space that isn't needed yet; `None` by default.
@@ -65,7 +66,8 @@ pub trait AppendGate: Send + 'static {
         None
     }
 
-    /// Whether to drop entries that every member holds long before the log reaches its limits; false by default.
+    /// Whether to compact early, long before the log reaches its limits, by dropping the entries that every member has;
+    /// false by default.
     ///
     /// This shortens restarts, and costs up to one flush per 1,000 ticks. It suits a state machine whose flush writes
     /// only the changes.
@@ -73,7 +75,8 @@ pub trait AppendGate: Send + 'static {
         false
     }
 
-    /// The most bytes of bodies in the log, asked at every tick. An entry counts as at least 128 bytes on average.
+    /// The maximum total size of the entry bodies in the log. Called at every tick. An entry counts as at least 128
+    /// bytes on average.
     ///
     /// Compaction begins at half of the limit at the latest. From seven eighths on, a leader refuses proposals with
     /// [`Full`](crate::ProposalRejection::Full). A follower holds back appends once its committed entries reach the limit.
@@ -85,27 +88,27 @@ pub trait AppendGate: Send + 'static {
         None
     }
 
-    /// The ticks that a follower's gate may hold a committed entry; without a limit by default.
+    /// The maximum number of ticks that a follower's gate may delay a committed entry; unlimited by default.
     ///
     /// After this time a leader compacts its log through the entry, so that the follower is offered a snapshot.
     fn held_ticks_max(&self) -> Option<u64> {
         None
     }
 
-    /// Whether the payload store is full; false by default. If it is full, held entries are dropped in favour of an
-    /// offered snapshot.
+    /// Whether the payload store is full; false by default. If it is full, entries that wait for admission are dropped
+    /// in favour of an offered snapshot.
     fn lacks_space(&self) -> bool {
         false
     }
 
-    /// Whether payloads can't be stored here for the time being, although other members may be able to store them.
+    /// Whether this member is temporarily unable to store payloads, although other members may be able to store them.
     ///
-    /// An obstructed leader hands over, since no entry enters without the leader's copy: at once, and not again for 30
-    /// seconds (of 10 ms a tick) if the same member becomes leader again. A member that
-    /// [reports](crate::DriverHandle::take_condition) an obstruction isn't asked to take over.
+    /// An obstructed leader transfers leadership at once, since no entry can be appended until the leader has stored
+    /// its payloads. If the same member becomes leader again, it waits 30 seconds (at 10 ms per tick) before the next
+    /// transfer. A member that [reports](crate::DriverHandle::take_condition) an obstruction isn't asked to take over.
     fn is_obstructed(&self) -> bool;
 
-    /// How long this member may lead while its state machine is behind a voter's. Asked at every tick.
+    /// How long this member may stay leader while its state machine lags behind another voter's. Called at every tick.
     #[doc(hidden)]
     fn lag_limit(&self) -> LeaderLagLimit {
         LeaderLagLimit::Standard
@@ -119,8 +122,9 @@ pub trait AppendGate: Send + 'static {
         SnapshotSupport::Unknown
     }
 
-    /// Called by a loop that runs as a thread, before it handles its waiting events. The gate may put off waking other
-    /// threads until [`end_turn`](Self::end_turn), so that they get the work of all these events at once.
+    /// Called before the driver loop handles a batch of events, if the loop runs on its own thread. The gate may
+    /// postpone waking other threads until [`end_turn`](Self::end_turn), so that they get the work of the whole batch
+    /// at once.
     #[doc(hidden)]
     fn begin_turn(&mut self) {}
 
@@ -133,13 +137,14 @@ pub trait AppendGate: Send + 'static {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum SnapshotSupport {
-    /// The gate provides snapshots, and the program stores the configuration with its state.
+    /// The gate provides snapshots, and the application stores the membership configuration with its state.
     Provided,
-    /// The log keeps every entry that a member lacks, however long it grows. Under a [`Driver`](crate::Driver) it also
-    /// keeps all entries from the first membership change on, unless the state machine [stores the
-    /// configuration](crate::StateMachine::stored_membership).
+    /// The gate provides no snapshots, so the log keeps every entry that a member lacks, however long it grows. Under a
+    /// [`Driver`](crate::Driver) it also keeps all entries from the first membership change on, unless the state
+    /// machine [stores the configuration](crate::StateMachine::stored_membership).
     Absent,
-    /// The log is compacted as with snapshots. The driver warns of a configuration that isn't known to be stored.
+    /// The gate doesn't say. The log is compacted as if snapshots were provided, and the driver warns if the log has a
+    /// membership change that the state machine isn't known to store.
     Unknown,
 }
 
@@ -172,18 +177,19 @@ pub enum GateRefusal {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[must_use = "released entries stay blocked until the driver gets these changes"]
 pub struct AppendGateUpdates {
-    /// Whether held entries may be admitted now.
+    /// Whether the driver should call `admit` again for the entries that still wait for admission.
     pub held: HeldAppendRecheck,
     /// Waiting proposals that may enter now.
     pub released: Vec<ProposalTicket>,
     /// Waiting proposals that are refused now.
     pub refused: Vec<(ProposalTicket, GateRefusal)>,
-    /// A [wanted](LogEvent::SnapshotWanted) snapshot, complete with all payloads and durable beside the state machine's
-    /// present state. [`LogEvent::SnapshotInstalled`] or [`LogEvent::SnapshotUnneeded`] reports the outcome.
+    /// A [wanted](LogEvent::SnapshotWanted) snapshot that is ready to install: it is durable with all its payloads, and
+    /// hasn't replaced the state machine's current state yet. [`LogEvent::SnapshotInstalled`] or
+    /// [`LogEvent::SnapshotUnneeded`] reports the outcome.
     pub snapshot: Option<Snapshot>,
 }
 
-/// Whether the driver should ask the gate again about held appends.
+/// Whether the driver should ask the gate again about the appends that wait for admission.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum HeldAppendRecheck {
     /// The gate's decision would be the same.
@@ -197,13 +203,15 @@ pub enum HeldAppendRecheck {
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub enum LogEvent<'a> {
-    /// The entries wait behind other held entries: missing payloads may be fetched already. No lease is taken.
+    /// The entries are queued behind others that wait for admission. The gate may already fetch their missing payloads.
+    /// No lease is taken.
     Held {
         /// The entries, contiguous.
         entries: &'a [Entry],
     },
-    /// The entries, held back or admitted, don't enter after all, because of another leader, a duplicate or an
-    /// overflow. Admitted leases end; an entry that is in the log already keeps its appended lease.
+    /// The entries, waiting or admitted, won't enter the log after all: the leader changed, they are duplicates, or the
+    /// queue overflowed. Their leases in the *admitted* stage end. An entry that is already in the log keeps its lease
+    /// in the *appended* stage.
     Dropped {
         /// The entries, contiguous.
         entries: &'a [Entry],
@@ -213,14 +221,14 @@ pub enum LogEvent<'a> {
         /// The entries, contiguous.
         entries: &'a [Entry],
     },
-    /// The entry and all later entries left the log: appended leases end there, admitted leases don't. Precedes the
-    /// `Appended` of the new entries.
+    /// The entry at `from` and all later entries were removed from the log. Their leases in the *appended* stage end,
+    /// but those in the *admitted* stage don't. Precedes the `Appended` event for the new entries.
     Truncated {
         /// The first removed entry.
         from: LogIndex,
     },
-    /// Every appended entry up to here is durable in the log: the appended leases end, and from now on the log itself
-    /// names the payloads that must stay.
+    /// Every appended entry up to `through` is durable in the log. Their leases end: from now on, their payloads must
+    /// be kept because the log references them.
     Persisted {
         /// The last durable entry.
         through: LogIndex,
@@ -235,7 +243,8 @@ pub enum LogEvent<'a> {
         /// The last dropped entry.
         through: LogIndex,
     },
-    /// An entry can't be read. The log can drop it only once a flush of the state machine has passed it, so don't put that off.
+    /// A log entry can't be read. Compaction can drop the entry only after a state machine flush that covers it, so the
+    /// gate shouldn't postpone that flush.
     Unreadable(LogIndex),
     /// The leader can't send the entries that the local log lacks. Get a snapshot, from any member, and report the
     /// snapshot with [`AppendGateUpdates::snapshot`]. Repeated with every heartbeat until the log covers the offer.
@@ -246,10 +255,10 @@ pub enum LogEvent<'a> {
     /// up to the snapshot's position don't need their payloads any more. Later entries were `Truncated` when the log
     /// was reset.
     SnapshotInstalled(Position),
-    /// An admitted proposal is in the log, after the `Appended` of its entry: from now on the lease is that of the
-    /// entry.
+    /// An admitted proposal is in the log. Follows the `Appended` event for its entry, which takes over the proposal's
+    /// lease.
     ProposalAccepted {
-        /// The proposal.
+        /// The proposal's ticket.
         ticket: ProposalTicket,
         /// The position in the log.
         position: Position,
@@ -257,7 +266,7 @@ pub enum LogEvent<'a> {
     /// A proposal, admitted or waiting, didn't enter the log, or left the log before being written to disk: the lease
     /// ends, and the proposal must not be released any more.
     ProposalRefused {
-        /// The proposal.
+        /// The proposal's ticket.
         ticket: ProposalTicket,
     },
     /// The term or its leader changed.

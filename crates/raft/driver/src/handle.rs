@@ -139,10 +139,11 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         })
     }
 
-    /// Requests another configuration, and resolves when the change was started, was refused, or had been made before.
+    /// Requests a membership change, and resolves when the change was started, was refused, or had already been made.
     ///
-    /// A change is finished by this leader or a later one, or given up: watch [`memberships`](Self::memberships). Only
-    /// a leader can begin a change. Safe to repeat; dropping the future changes nothing.
+    /// A started change is completed by this leader or a later one, or abandoned: watch
+    /// [`memberships`](Self::memberships) for the outcome. Only a leader can start a change. The call is safe to
+    /// repeat, and dropping the future doesn't cancel a submitted request.
     ///
     /// # Errors
     ///
@@ -208,8 +209,9 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
 
     /// As [`read_index`](Self::read_index), for a follower's read, with the follower's state if known.
     ///
-    /// The follower must have taken that state after the read began. The response needs no round of confirmation if the
-    /// follower is in the leader's term, has applied all committed entries, and forms a quorum with the leader.
+    /// The follower must have captured `follower_read` after the read began. The response needs no round of
+    /// confirmation if the follower is in the leader's term, has applied all committed entries, and forms a quorum with
+    /// the leader.
     ///
     /// # Errors
     ///
@@ -241,7 +243,8 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         }
     }
 
-    /// The last entry that the state machine has applied, newer than the index in [`status`](Self::status).
+    /// The last entry that the state machine has applied. This is current, whereas the index in
+    /// [`status`](Self::status) can be a tick old.
     #[must_use]
     pub fn applied_index(&self) -> LogIndex {
         self.shared.applied.borrow().index()
@@ -259,8 +262,8 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         self.shared.inbox.push(InboxItem::Gate(event)).map_err(|_| Stopped)
     }
 
-    /// As [`gate`](Self::gate), for an event that can wait for the next event, [`wake`](Self::wake) or tick. The order
-    /// of events is kept.
+    /// As [`gate`](Self::gate), but doesn't wake the driver loop: the event is handled with the next event,
+    /// [`wake`](Self::wake) or tick. The order of events is kept.
     ///
     /// # Errors
     ///
@@ -285,7 +288,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
 
     /// Sends a peer's payload of `bytes` bytes to the gate, once the queue has capacity.
     ///
-    /// A caller that reads no further payload meanwhile slows the sender down.
+    /// To apply backpressure to the peer, don't read its next payload until this call returns.
     ///
     /// # Errors
     ///
@@ -296,10 +299,11 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
 
     /// Delivers an event or a frame from [`Transport::receive`](blockraft_transport::Transport::receive).
     ///
-    /// Drops input from an incarnation other than the one that the configuration names: a node that lost its data must
-    /// not vote. Takes only consensus messages of this group, so groups that share a transport each get a clone.
+    /// Drops input from an incarnation other than the one recorded in the configuration: a node that lost its data must
+    /// not vote. Accepts only consensus messages of this group, so if several groups share a transport, deliver a clone
+    /// of the input to each.
     ///
-    /// Never waits. Returns [`SendOutcome::Queued`] if anything was taken.
+    /// Never waits. Returns [`SendOutcome::Queued`] if anything was accepted.
     pub fn deliver(&self, incoming: Incoming) -> SendOutcome {
         let is_taken = match incoming {
             Incoming::Connected(peer) => self.shared.admits(peer) && self.peer_connected(peer.node).is_ok(),
@@ -324,15 +328,17 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         }
     }
 
-    /// Watches this member's condition. The value is at most a tick old, but only its flags wake a receiver.
+    /// Watches this member's health report. The value is at most a tick old, but a change of the applied index alone
+    /// doesn't wake receivers.
     ///
-    /// Send it to the leader twice a second and after each change, for [`take_condition`](Self::take_condition).
+    /// Send the report to the leader twice a second and after each change, and pass it to
+    /// [`take_condition`](Self::take_condition) there.
     #[must_use]
     pub fn condition(&self) -> watch::Receiver<MemberHealthReport> {
         self.shared.condition.subscribe()
     }
 
-    /// Records the [condition](Self::condition) of `peer`, which is valid for three seconds. Never waits.
+    /// Records the [health report](Self::condition) of `peer`, which is valid for three seconds. Never waits.
     ///
     /// A leader whose state machine stays three seconds behind a voter's hands over to that voter. It avoids successors
     /// that lag or are obstructed, and refuses proposals while its quorum depends on a full log.
@@ -384,7 +390,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         self.shared.status.borrow().clone()
     }
 
-    /// Watches the member's status, which is updated at each tick with a change.
+    /// Watches the member's status, which is updated at most once per tick, and only if it has changed.
     #[must_use]
     pub fn watch_status(&self) -> watch::Receiver<DriverStatus> {
         self.shared.status.subscribe()
@@ -400,9 +406,9 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
 
     /// Stops the driver, and resolves when the driver's threads have exited.
     ///
-    /// A leader hands over first, for a bounded time, and takes no proposals meanwhile; the state machine is flushed.
-    /// Committed entries that it hasn't begun to apply after two seconds are left to the next start.
-    /// Dropping the future doesn't cancel the shutdown.
+    /// A leader first tries to transfer leadership, for a limited time, and refuses proposals meanwhile. The state
+    /// machine is flushed. Committed entries that it hasn't begun to apply within two seconds are applied after the
+    /// next start instead. Dropping the future doesn't cancel the shutdown.
     pub fn shutdown(&self) -> impl Future<Output = StopReason> + Send + use<SM, G> {
         // The driver may have stopped already.
         let _ = self.shared.inbox.push(InboxItem::Shutdown);
@@ -453,7 +459,7 @@ pub(crate) struct SharedDriverState<O, E> {
     pub(crate) node: NodeId,
     pub(crate) group: GroupId,
     pub(crate) inbox: Arc<Inbox<O, E>>,
-    /// How often another incarnation of a member was refused.
+    /// How many times input was refused because the sender's incarnation didn't match the configuration.
     pub(crate) refusals: AtomicU64,
     pub(crate) capacity: ProposalCapacity,
     pub(crate) proposals: Mutex<PendingProposals<ProposalResponder<O>>>,
@@ -464,12 +470,13 @@ pub(crate) struct SharedDriverState<O, E> {
     pub(crate) unfit: Mutex<Vec<NodeId>>,
     pub(crate) choice: Mutex<LeadershipHints>,
     pub(crate) applied: watch::Sender<ApplyProgress>,
-    /// Set when the loop exits: the time from which queued entries are left to the next start.
+    /// Set when the loop exits: the deadline for applying queued entries. Remaining entries are applied after the next
+    /// start.
     pub(crate) apply_deadline: OnceLock<Instant>,
     pub(crate) stop: watch::Sender<Option<StopReason>>,
 }
 
-// Each change leaves the state consistent, so it may be used after a panic.
+// Each update leaves the shared state consistent, so it may be used after a panic.
 impl<O, E> RefUnwindSafe for SharedDriverState<O, E> {}
 
 /// Limits the number and size of proposals that aren't applied yet.
@@ -477,7 +484,7 @@ impl<O, E> RefUnwindSafe for SharedDriverState<O, E> {}
 pub(crate) struct ProposalCapacity {
     pub(crate) proposals: Arc<Semaphore>,
     pub(crate) bytes: Arc<Semaphore>,
-    /// The largest body.
+    /// Maximum size of a single proposal's body.
     pub(crate) bytes_max: u32,
 }
 
@@ -499,7 +506,9 @@ impl ApplyProgress {
 }
 
 impl<O, E> SharedDriverState<O, E> {
-    /// A node outside the configuration is admitted: it may lead in a newer one, and its vote isn't counted.
+    /// Whether to accept input from `peer`: false if the configuration records a different incarnation for its id. A
+    /// node outside the configuration is accepted, because it may be the leader of a newer one, and its vote isn't
+    /// counted.
     fn admits(&self, peer: Peer) -> bool {
         let named = self.membership.borrow().membership.incarnation(peer.node);
         if named.is_none_or(|named| named == peer.incarnation) {
@@ -513,7 +522,7 @@ impl<O, E> SharedDriverState<O, E> {
         false
     }
 
-    /// Returns whether a message of the frame was queued.
+    /// Decodes `frame` and queues its messages for this group. Returns whether any message was queued.
     fn push_frame(&self, from: NodeId, frame: Bytes) -> bool {
         let messages = raft::decode(frame).inspect_err(|error| debug!(peer = from.0, %error, "ignored_frame"));
         let mut is_taken = false;

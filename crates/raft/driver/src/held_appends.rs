@@ -1,4 +1,4 @@
-//! Appends that the gate holds back, in the order of arrival.
+//! The queue of received appends that wait for the gate to admit them, in the order of arrival.
 
 use std::collections::VecDeque;
 
@@ -6,8 +6,8 @@ use blockraft_types::message::{AppendEntries, ReplicationStreamEpoch};
 use blockraft_types::{Entry, EntryMetadata, LogIndex, NodeId, Term};
 use bytes::Bytes;
 
-/// The queue of appends that the gate holds back, all from one stream. Invariants: the appends are contiguous and have
-/// entries; the queue is empty when no entry is held back.
+/// The appends that wait for the gate to admit them, all from one `AppendStream`. Invariants: the appends are
+/// contiguous, and each has at least one entry, so the queue is empty when no entry waits.
 #[derive(Debug)]
 pub(crate) struct HeldAppends {
     stream: Option<AppendStream>,
@@ -20,12 +20,12 @@ pub(crate) struct HeldAppends {
 /// An append whose first entry isn't admitted yet.
 #[derive(Debug)]
 pub(crate) struct HeldAppend {
-    /// The message without heads; `prev` is the position before the first of `entries`.
+    /// The append message without its entries. Its `prev` is the position just before the first of `entries`.
     pub(crate) start: AppendEntries,
     pub(crate) entries: Vec<Entry>,
 }
 
-/// Identifies a stream of appends from a leader. A follower may see streams only in the order of terms and epochs.
+/// Identifies a stream of appends from a leader. A follower must process streams in ascending order of term and epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct AppendStream {
     term: Term,
@@ -33,16 +33,16 @@ struct AppendStream {
     from: NodeId,
 }
 
-/// The action for an arriving append.
+/// What to do with an arriving append, given the appends that already wait for the gate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AppendAction {
-    /// No append is held: ask the gate.
+    /// No other append is waiting, so offer this one to the gate.
     Enter,
-    /// The append is of a newer stream, or overlaps the held appends: the held appends are void.
+    /// The append belongs to a newer stream, or overlaps the waiting appends, so discard those.
     Replace,
-    /// The append directly follows the held appends.
+    /// The append directly follows the waiting appends, so queue it behind them.
     Queue,
-    /// The append is outdated, or brings nothing new: the core may respond to it without the entries.
+    /// The append is outdated or has no new entries, so pass it to the core without entries, for the core to respond.
     Bare,
     /// The append is dropped, and the leader sends it again: it leaves a gap, is from an old stream, or exceeds the
     /// queue's capacity.
@@ -59,7 +59,7 @@ impl HeldAppends {
         if append.term != held.term {
             return if append.term < held.term { AppendAction::Bare } else { AppendAction::Replace };
         }
-        // Correct members never have two leaders in one term: the core raises an alarm.
+        // A second leader in the same term is a protocol violation. Pass its append to the core, which raises an alarm.
         if from != held.from {
             return AppendAction::Bare;
         }
@@ -92,7 +92,8 @@ impl HeldAppends {
         self.stream.map(|stream| stream.from)
     }
 
-    /// Cuts the first `admitted` entries off the first append, which stays first while it has entries left.
+    /// Removes and returns the first `admitted` entries of the front append. That append stays in the queue while it
+    /// has entries left.
     pub(crate) fn admit(&mut self, admitted: usize) -> Option<HeldAppend> {
         let first = self.queue.front_mut()?;
         let rest = first.entries.split_off(admitted);
@@ -154,11 +155,12 @@ impl HeldAppends {
 }
 
 impl HeldAppend {
-    /// Joins the heads of an append with their bodies; fails with the first head whose body doesn't match.
+    /// Pairs each entry's metadata in `append` with its body. Fails with the metadata of the first entry whose body is
+    /// missing or doesn't match.
     pub(crate) fn verified(mut append: AppendEntries, bodies: Vec<Bytes>) -> Result<Self, EntryMetadata> {
         let mut bodies = bodies.into_iter();
         let mut entries = Vec::with_capacity(append.heads.len());
-        // Draining keeps the buffer, which is reused for the heads that enter the core.
+        // Drain `heads` instead of consuming it: its allocation is reused when the append is passed to the core.
         for head in append.heads.drain(..) {
             let Some(body) = bodies.next() else { return Err(head) };
             let entry = Entry { head, body };

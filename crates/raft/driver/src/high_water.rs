@@ -9,13 +9,13 @@
 //! acknowledged entries are never dropped. A mark therefore needs no state from earlier terms.
 //!
 //! A leader acknowledges nothing. Its entries and its commit index prove nothing either, since followers may write and
-//! commit entries before the leader's disk has them. Its mark is the index that its heartbeats report as held by all
-//! members. Those entries are committed, so never dropped, and they are durable at the leader: a leader, voter or not,
-//! raises the index no further than its own disk, and an index from an earlier term lies within the log that became
-//! durable with the leader's vote for itself.
+//! commit entries before the leader's disk has them. Its mark is therefore the index up to which, according to its
+//! heartbeats, all members have stored the log. Those entries are committed, so never dropped, and they are durable at
+//! the leader: a leader, voter or not, raises the index no further than its own disk, and an index from an earlier term
+//! lies within the log that became durable with the leader's vote for itself.
 //!
-//! The marks take a few bytes per member. The owner of the node passes them to the next run of the process; changes
-//! after the last [write](crate::high_water_format) are lost with the process.
+//! The marks take a few bytes per member. The code that runs the node must save them for the next run of the process;
+//! changes after the last [write](crate::high_water_format) are lost with the process.
 
 use std::collections::BTreeMap;
 
@@ -35,24 +35,24 @@ pub struct HighWaterMark {
     pub index: LogIndex,
 }
 
-/// The marks of the other members.
+/// The high-water marks that this node remembers for the other members.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HighWaterMarks {
     pub(crate) seen: BTreeMap<NodeId, (Incarnation, HighWaterMark)>,
 }
 
 impl HighWaterMark {
-    /// The mark of a disk with this term and vote, and a log up to `last`.
+    /// Returns the high-water mark of a disk with this term and vote, and a log that ends at `last`.
     #[must_use]
     pub const fn of_disk(HardState { term, voted_for }: HardState, last: LogIndex) -> Self {
         Self { term, voted_for, index: last }
     }
 
-    /// The mark of a node that starts with `log`.
+    /// Returns the high-water mark of a node that starts with `log`.
     ///
-    /// If the log knows that its tail is lost, and the node is still in the term of the loss, the index is the maximum,
-    /// so that a longer log in the memory of a peer doesn't count as a rollback: consensus can handle a lost tail while
-    /// the term is known. Entries acknowledged in a later term are all present.
+    /// If the log has recorded a lost tail, and the node is still in the term of the loss, the mark's index is
+    /// `u64::MAX`. A peer that remembers a longer log then doesn't count as proof of a rollback: consensus can handle a
+    /// lost tail while the term is known. Entries acknowledged in a later term are all present.
     #[must_use]
     pub fn of_log(log: &LogState) -> Self {
         let lost = log.lost_tail.filter(|lost| log.hard_state.term <= lost.term);
@@ -60,13 +60,14 @@ impl HighWaterMark {
         Self::of_disk(log.hard_state, last)
     }
 
-    /// The durable state of `sender` that its `message` to `receiver` proves; the default mark if it proves nothing.
+    /// Returns the state that `sender` must have made durable before sending `message` to `receiver`; the default mark
+    /// if the message proves nothing.
     #[must_use]
     pub fn shown(sender: NodeId, message: &Message, receiver: NodeId) -> Self {
         let past = Self { term: message.term(), ..Self::default() };
         match message {
             Message::RequestVote(request) => match request.ballot {
-                // A pre-vote request and its grant name a future term.
+                // A pre-vote request or grant contains a future term, so it proves nothing about the sender's disk.
                 ElectionPhase::PreVote => Self::default(),
                 ElectionPhase::Vote => Self { voted_for: Some(sender), ..past },
             },
@@ -88,14 +89,15 @@ impl HighWaterMark {
         }
     }
 
-    /// Whether a member with the mark `self` lacks state in `remembered`.
+    /// Whether a member with the mark `self` has lost state that `remembered` shows: its term is lower, or in the same
+    /// term its log is shorter or its vote differs.
     #[must_use]
     pub fn lacks(&self, remembered: Self) -> bool {
         let other_vote = remembered.voted_for.is_some() && remembered.voted_for != self.voted_for;
         self.term < remembered.term || self.term == remembered.term && (self.index < remembered.index || other_vote)
     }
 
-    /// Merges a newly seen mark.
+    /// Raises this mark to include `seen`. A mark from an earlier term is ignored.
     pub fn raise(&mut self, seen: Self) {
         if self.term < seen.term {
             *self = seen;
@@ -108,10 +110,10 @@ impl HighWaterMark {
 }
 
 impl HighWaterMarks {
-    /// Records a message from `peer` to the node `local_id`.
+    /// Updates the high-water mark of `peer` from a message that it sent to this node, `local_id`.
     ///
-    /// Messages from non-members are ignored, and marks of removed members are dropped in time, so that the number of
-    /// marks stays limited.
+    /// Messages from non-members are ignored, and marks of removed members are eventually dropped, so that the number
+    /// of marks stays limited.
     pub fn heard(&mut self, local_id: NodeId, peer: Peer, message: &Message, members: &Membership) {
         if members.incarnation(peer.node) != Some(peer.incarnation) {
             return;
@@ -126,7 +128,7 @@ impl HighWaterMarks {
         }
     }
 
-    /// The mark of `peer`; the default for an unknown peer.
+    /// Returns the high-water mark remembered for `peer`; the default mark for an unknown peer.
     #[must_use]
     pub fn recall(&self, peer: Peer) -> HighWaterMark {
         let seen = self.seen.get(&peer.node).filter(|(incarnation, _)| *incarnation == peer.incarnation);

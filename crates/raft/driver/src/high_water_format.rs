@@ -31,7 +31,7 @@ impl HighWaterMarks {
     pub fn encode(&self) -> Vec<u8> {
         let mut bytes = MAGIC.to_vec();
         bytes.extend(VERSION.to_le_bytes());
-        // A membership has at most `Membership::MEMBERS_MAX` members.
+        // The count fits a `u32`, since a membership has at most `Membership::MEMBERS_MAX` members.
         bytes.extend((self.seen.len() as u32).to_le_bytes());
         for (node, (incarnation, past)) in &self.seen {
             bytes.extend(node.0.to_le_bytes());
@@ -47,7 +47,8 @@ impl HighWaterMarks {
     /// Decodes the output of [`encode`](Self::encode).
     ///
     /// # Errors
-    /// See [`DecodeHighWaterError`]. A node may start with empty marks instead: the effect is that of a long absence.
+    /// See [`DecodeHighWaterError`]. A node may start with empty marks instead: it then remembers nothing about its
+    /// peers, as after a long absence.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeHighWaterError> {
         let damaged = DecodeHighWaterError::Damaged;
         let (bytes, crc) = bytes.split_last_chunk::<4>().ok_or(damaged)?;
@@ -85,7 +86,7 @@ const MAGIC: [u8; 8] = *b"blkrwtns";
 
 const VERSION: u32 = 1;
 
-/// Ids begin at 1.
+/// Encodes "no vote". It can't be mistaken for a node, since node ids start at 1.
 const NOBODY: NodeId = NodeId(0);
 
 const MEMBER_BYTES: usize = 48;

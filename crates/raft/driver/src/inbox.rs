@@ -108,8 +108,9 @@ impl<O, E> Inbox<O, E> {
         Ok(())
     }
 
-    /// As [`push`](Self::push), but a sleeping thread takes the item only with a later one, after [`wake`](Self::wake)
-    /// or at its next tick. A future is woken as usual, since that needs no thread switch.
+    /// As [`push`](Self::push), but doesn't wake a loop that runs as a thread: the loop takes the item with the next
+    /// pushed item, after [`wake`](Self::wake), or at its next tick. A loop that runs as a future is woken as usual,
+    /// since that needs no thread switch.
     pub(crate) fn push_quietly(&self, item: InboxItem<O, E>) -> Result<(), InboxItem<O, E>> {
         let mut waiting = self.waiting.lock();
         if waiting.ended {
@@ -133,7 +134,8 @@ impl<O, E> Inbox<O, E> {
         self.push_from_peer(InboxItem::Message { from, message, bodies }, bytes)
     }
 
-    /// Queues an item within the limits for peers' messages.
+    /// Queues an item of `bytes` bytes from a peer, unless the limits for peer messages are reached. Returns whether it
+    /// was queued.
     pub(crate) fn push_from_peer(&self, item: InboxItem<O, E>, bytes: usize) -> bool {
         let mut waiting = self.waiting.lock();
         if waiting.ended {
@@ -164,12 +166,12 @@ impl<O, E> Inbox<O, E> {
     /// Queues a peer's payload for the gate as soon as the queue has capacity. Returns whether the loop is still
     /// running.
     ///
-    /// Cancellation: the payload is queued or dropped.
+    /// If the future is cancelled before the payload is queued, the payload is dropped.
     pub(crate) async fn push_gate_payload(&self, event: E, bytes: usize) -> bool {
         let mut event = Some(event);
         loop {
             let mut freed = pin!(self.freed.notified());
-            // From here on, no notification is missed.
+            // Register for `freed` before checking the capacity, so that no notification in between is missed.
             freed.as_mut().enable();
             {
                 let mut waiting = self.waiting.lock();
@@ -187,7 +189,8 @@ impl<O, E> Inbox<O, E> {
         }
     }
 
-    /// Counts an item if the queue has capacity. A single item always fits, whatever its size.
+    /// Adds an item of `bytes` bytes to `load` if it fits the limits, and returns whether it did. The first item always
+    /// fits, whatever its size.
     const fn admit(&self, load: &mut InboxLoad, bytes: usize) -> bool {
         let fits = load.items < self.messages_max
             && (load.items == 0 || load.bytes.saturating_add(bytes) <= self.message_bytes_max);
@@ -217,7 +220,7 @@ impl<O, E> Inbox<O, E> {
         }
     }
 
-    /// Moves all waiting items into `items`. If none is urgent, first waits for an urgent item, until `deadline`.
+    /// Waits until an item requires waking the loop, or until `deadline`, and then moves all queued items into `items`.
     pub(crate) fn take(&self, items: &mut VecDeque<InboxItem<O, E>>, deadline: Instant) {
         let mut waiting = self.waiting.lock();
         self.arrived.wait_while_until(&mut waiting, |waiting| !waiting.is_urgent, deadline);
@@ -229,7 +232,7 @@ impl<O, E> Inbox<O, E> {
         self.hand_out(self.waiting.lock(), items);
     }
 
-    /// Lets the next item wake `waker`. Returns `false` instead if an item waits already.
+    /// Registers `waker` to be woken by the next item. Returns `false` instead if an item is already queued.
     pub(crate) fn wake_on_arrival(&self, waker: &Waker) -> bool {
         let mut waiting = self.waiting.lock();
         waiting.waker = waiting.items.is_empty().then(|| waker.clone());
@@ -273,7 +276,7 @@ pub(crate) trait LogReportReceiver: Send + Sync {
 }
 
 impl<O: Send, E: Send> LogReportReceiver for Inbox<O, E> {
-    // A loop that has exited needs no reports: a failed push is no error.
+    // These methods ignore a failed push: it means that the loop has exited, and needs no more reports.
     fn persisted(&self, receipt: PersistReceipt) {
         let _ = self.push(InboxItem::Persisted(receipt));
     }

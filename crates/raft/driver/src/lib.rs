@@ -136,10 +136,10 @@
 //!
 //! # Errors
 //!
-//! A proposal returns [`CommittedProposal`], [`ProposeError::NotProposed`] (safe to retry) or [`ProposeError::Unknown`] (a
-//! retry may execute the command twice). A proposal that may have been committed is never reported as failed: an
-//! accepted entry is `ProposalRejection` only after another entry was applied at the same index, or an entry of a later term
-//! at an earlier index.
+//! A proposal returns [`CommittedProposal`], [`ProposeError::NotProposed`] (safe to retry) or [`ProposeError::Unknown`]
+//! (a retry may execute the command twice). A proposal that may have been committed is never reported as failed: an
+//! accepted entry is reported as `NotProposed` only after another entry was applied at the same index, or an entry of a
+//! later term at an earlier index.
 //!
 //! # Limits
 //!

@@ -6,7 +6,8 @@ use blockraft_types::{GroupId, LogIndex};
 use crate::compaction::STEP_BYTES;
 use crate::held_appends::body_bytes;
 
-/// The bytes of bodies after `anchor` and through `last`, by the last entry of each section.
+/// Measures the log after `anchor` and through `last`, in sections. Returns each section's last index and the total
+/// size of its entry bodies.
 ///
 /// The list ends early at an unreadable entry. The code that needs that entry reports the error.
 pub(crate) fn measure(log: &dyn LogReader, group: GroupId, anchor: LogIndex, last: LogIndex) -> Vec<(LogIndex, u64)> {

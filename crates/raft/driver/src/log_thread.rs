@@ -28,7 +28,7 @@ use crate::stop::StopReason;
 #[derive(Clone)]
 pub struct LogThread {
     jobs: LogJobRunner,
-    /// `None` if each driver's loop reads its own entries.
+    /// The queue of the `log-read` thread; `None` if each driver's loop reads its own entries.
     reads: Option<Sender<ReadJob>>,
     reader: Arc<dyn LogReader>,
     states: Arc<Mutex<BTreeMap<GroupId, LogState>>>,
@@ -137,7 +137,7 @@ impl LogThread {
         Ok(Self { jobs, reads, reader, states: Arc::new(Mutex::new(states)), threads })
     }
 
-    /// Reads entries on the caller's own thread.
+    /// Returns a reader that reads log entries on the caller's own thread.
     #[must_use]
     pub fn reader(&self) -> Arc<dyn LogReader> {
         Arc::clone(&self.reader)
@@ -151,28 +151,30 @@ impl LogThread {
         drop((jobs, reads, reader, states));
         let handles = core::mem::take(&mut *threads.lock());
         for handle in handles {
-            // A panic was reported to every driver.
+            // Ignore a panic of the thread: it was already reported to every driver.
             let _ = handle.join();
         }
     }
 
-    /// The state of a group's log, as loaded from the store. Given out once, since a group has one driver.
+    /// Returns the state of a group's log, as loaded from the store. Later calls return `None`, since a group has only
+    /// one driver.
     pub(crate) fn take_state(&self, group: GroupId) -> Option<LogState> {
         self.states.lock().remove(&group)
     }
 
-    /// From now on `client` gets all reports for its group. If the log has failed already, the first report is the
-    /// failure.
+    /// Registers `client` to receive all reports about the log of `group`. If the log has already failed, the first
+    /// report is the failure.
     pub(crate) fn register(&self, group: GroupId, client: Arc<dyn LogReportReceiver>) {
         self.send(LogJob::Register { group, client });
     }
 
-    /// Removes the client of a driver that stops.
+    /// Stops sending reports about the log of `group`. Called when the group's driver stops.
     pub(crate) fn unregister(&self, group: GroupId) {
         self.send(LogJob::Unregister { group });
     }
 
-    /// Queues a batch; the group's client gets the receipt. The core limits the number of batches in flight.
+    /// Queues a batch for writing. The group's driver gets a receipt when it is durable. The core limits the number of
+    /// batches in flight.
     pub(crate) fn persist(&self, batch: LogWriteBatch) {
         self.send(LogJob::Persist(batch));
     }
@@ -182,7 +184,8 @@ impl LogThread {
         self.send(LogJob::Reset { group, anchor });
     }
 
-    /// Queues a compaction; the group's client gets the new anchor. A driver has at most one compaction under way.
+    /// Queues a compaction. The group's driver is told the log's new start when it is done. A driver has at most one
+    /// compaction in progress.
     pub(crate) fn compact(&self, group: GroupId, through: LogIndex) {
         self.send(LogJob::Compact { group, through });
     }
@@ -191,7 +194,7 @@ impl LogThread {
     /// log.
     pub(crate) fn read(&self, job: ReadJob) {
         let Some(reads) = &self.reads else { return read(&*self.reader, [job]) };
-        // Sending fails only after a panic of the thread.
+        // Sending fails only if the `log-read` thread has panicked, so report that to the driver.
         if let Err(SendError(job)) = reads.send(job) {
             job.client.failed(READ_PANICKED);
         }
@@ -218,13 +221,14 @@ impl fmt::Debug for LogThread {
 enum LogJobRunner {
     /// On the thread `log`.
     Queued(Sender<LogJob>),
-    /// In a future.
+    /// In the future that `LogThread::start_as_future` returns.
     Polled(UnboundedSender<LogJob>),
     /// On the thread that submits the job.
     InLoop(Arc<Mutex<LogWriter>>),
 }
 
-/// A write job that runs without a dedicated thread. After a panic, the store is never written again.
+/// Locks the log writer while a job runs on the caller's thread. If the job panics, dropping this guard marks the log
+/// as failed, so that the store is never written again.
 struct InlineWriteJob<'a>(MutexGuard<'a, LogWriter>);
 
 impl Drop for InlineWriteJob<'_> {
@@ -256,7 +260,7 @@ pub(crate) struct ReadJob {
 struct LogWriter {
     store: Box<dyn LogStore>,
     clients: BTreeMap<GroupId, Arc<dyn LogReportReceiver>>,
-    /// Set once and never cleared: a failed write is never retried.
+    /// The log's first failure. It is never cleared, because a failed write is never retried.
     failure: Option<StopReason>,
 }
 
@@ -267,7 +271,8 @@ impl LogWriter {
         }
     }
 
-    /// Runs `jobs`. All batches up to a reset share one sync.
+    /// Runs `jobs`. Their batches are written with a single sync, except that a reset first writes the batches queued
+    /// before it.
     fn carry_out(&mut self, jobs: impl IntoIterator<Item = LogJob>) {
         let mut batches = Vec::new();
         let mut compactions = Vec::new();
@@ -333,7 +338,8 @@ impl LogWriter {
                     client.compacted(anchor);
                 }
             }
-            // The log is unchanged, and a compaction that ends at another entry can succeed.
+            // A damaged entry isn't fatal here: the log is unchanged, and a compaction that ends at another entry can
+            // succeed.
             Err(error @ CompactError::Damaged { index, .. }) => {
                 if let Some(client) = self.clients.get(&group) {
                     client.compaction_refused(index, error.to_string());
@@ -343,7 +349,7 @@ impl LogWriter {
         }
     }
 
-    /// Reports the failure to every client. From now on the log writes nothing.
+    /// Reports the failure to every registered driver, and stops all further writes to the log.
     fn fail(&mut self, reason: StopReason) {
         self.clients.values().for_each(|client| client.failed(reason.clone()));
         error!(error = &reason as &dyn core::error::Error, "log_failed");
@@ -367,7 +373,7 @@ pub(crate) fn read(reader: &dyn LogReader, jobs: impl IntoIterator<Item = ReadJo
     }
 }
 
-/// A client that waits for entries, and is notified if the read panics. Other clients are notified at their next read.
+/// A guard that notifies the requesting driver if a log read panics. Other drivers are notified at their next read.
 struct ReadRequester(Arc<dyn LogReportReceiver>);
 
 impl Drop for ReadRequester {

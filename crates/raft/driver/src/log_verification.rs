@@ -1,4 +1,5 @@
-//! Verifies the local log after a contradiction, by reading the entries back and hashing them again.
+//! Verifies the local log after the leader's digest conflicts with it, by reading the entries back and hashing them
+//! again.
 
 use blockraft_log::{Anchor, ReadError};
 use blockraft_types::{Entry, LogIndex};
@@ -10,8 +11,8 @@ use crate::effect::{LogReadId, RangeResult};
 #[derive(Debug, Default)]
 pub(crate) struct LogVerification {
     verification_state: Option<LogVerificationState>,
-    /// A contradiction after which the local log was found intact. It counts only once the leader repeats it: a leader
-    /// with faulty memory fails to write its own log meanwhile, and stops.
+    /// A digest conflict after which the local log was found intact. The member stops only if the leader repeats the
+    /// conflict: a leader with faulty memory fails to write its own log in the meantime, and stops itself.
     suspected: Option<LogContradiction>,
 }
 
@@ -19,11 +20,11 @@ pub(crate) struct LogVerification {
 struct LogVerificationState {
     request: LogReadId,
     contradiction: LogContradiction,
-    /// How far the log was hashed again.
+    /// The last entry that has been read back and hashed so far.
     hashed: Anchor,
 }
 
-/// The next step of a check, or the result.
+/// The next read of a log verification, or its result.
 #[derive(Debug)]
 pub(crate) enum LogVerificationStep {
     Read { request: LogReadId, first: LogIndex, last: LogIndex },
@@ -31,8 +32,9 @@ pub(crate) enum LogVerificationStep {
 }
 
 impl LogVerification {
-    /// Begins to check a log that is durable up to the contradiction and compacted up to `anchor`, unless a check is
-    /// under way. `contradiction` assumes that the log is intact.
+    /// Starts verifying the log from its compaction point `anchor` up to the position of `contradiction`, unless a
+    /// verification is already running. The log must be durable up to that position, and `contradiction.finding` must
+    /// be `Intact`.
     pub(crate) fn begin(
         &mut self,
         request: LogReadId,
@@ -59,7 +61,8 @@ impl LogVerification {
                     return Some(verification_state.finds(LogCheckResult::Damaged { index }));
                 }
             }
-            // The leader will repeat the contradicting append, and a new check begins.
+            // The entries were compacted meanwhile, so abandon the check. A new one starts when the leader repeats the
+            // conflicting append.
             Err(ReadError::Compacted { .. }) => return None,
             Err(ReadError::Damaged { index, .. }) => {
                 return Some(verification_state.finds(LogCheckResult::Damaged { index: *index }));
@@ -87,7 +90,8 @@ impl LogVerification {
             self.verification_state = Some(verification_state);
             return Some(LogVerificationStep::Read { request, first, last });
         }
-        // Compacted entries can't be hashed again.
+        // Treat the log as intact if the digest matches, or if the conflicting entry is already compacted and can't be
+        // hashed again.
         if verification_state.hashed.chain == ours || verification_state.hashed.position != position {
             self.suspected = Some(verification_state.contradiction);
             return None;
@@ -97,7 +101,8 @@ impl LogVerification {
 }
 
 impl LogVerificationState {
-    /// Hashes `entries` again, the next entries of the log. Returns the first wrong entry.
+    /// Verifies the digests of `entries`, the next entries of the log. Returns the index of the first entry that is
+    /// wrong or missing.
     fn hash(&mut self, entries: &[Entry]) -> Option<LogIndex> {
         let next = self.hashed.position.index.next();
         if entries.is_empty() {

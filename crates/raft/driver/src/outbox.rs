@@ -16,12 +16,12 @@ use tracing::warn;
 ///
 /// The driver's loop calls the outbox, so no call may wait.
 pub trait Outbox: Debug + Send + Sync + 'static {
-    /// Sends `message` with the bodies of its entries, one for each head, or drops the message.
+    /// Sends `message` with the bodies of its entries, one body per entry, or drops the message.
     ///
     /// Messages to one receiver keep their order.
     fn send(&self, to: NodeId, group: GroupId, message: Message, bodies: Vec<Bytes>) -> SendOutcome;
 
-    /// The largest body of an entry that the outbox can send; without a limit by default. Read once, at the start.
+    /// The maximum size of an entry body that the outbox can send; unlimited by default. Read once, at the start.
     ///
     /// A larger proposal is refused: in the log, it would block all later entries. A wrapper must forward this call.
     fn body_bytes_max(&self) -> u32 {
@@ -40,7 +40,7 @@ pub enum SendOutcome {
 
 /// Sends each message as a separate frame on a transport's control lane.
 ///
-/// A frame holds a body of a little more than 4 MiB.
+/// The maximum size of an entry body is a little more than 4 MiB, so that it fits in one frame.
 #[derive(Clone, Debug)]
 pub struct TransportOutbox {
     transport: Arc<dyn Transport>,
@@ -93,7 +93,7 @@ fn keep_first_half(message: &mut RaftMessage) -> bool {
     }
 }
 
-/// The space in a frame that an append of one command needs besides the body.
+/// The maximum number of frame bytes that an append of one command needs besides the command's body.
 const APPEND_HEADER_BYTES_MAX: u32 = 160;
 
 #[cfg(test)]

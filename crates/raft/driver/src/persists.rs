@@ -7,12 +7,13 @@ use blockraft_types::{LogIndex, PersistBatchNumber};
 #[derive(Debug, Default)]
 pub(crate) struct InFlightPersists {
     under_way: VecDeque<PersistBatchNumber>,
-    /// The tick since which the disk has worked on the oldest batch.
+    /// The tick at which the disk started on the oldest in-flight batch.
     oldest_since: u64,
     stall: DiskStallState,
-    /// The highest index that another voter had stored when the oldest batch became overdue.
+    /// The highest index that any other voter had stored when this member's oldest batch first looked stalled.
     others_had: Option<LogIndex>,
-    /// The tick at which another voter had stored more than `others_had`.
+    /// The tick at which another voter was first seen to have stored more than `others_had`, which shows that its disk
+    /// works.
     overtaken_at: Option<u64>,
     stalls: u64,
 }
@@ -42,7 +43,8 @@ impl InFlightPersists {
         }
     }
 
-    /// Whether the oldest batch has been under way for `timeout` ticks. True once for each stall.
+    /// Whether the disk has just stalled: the oldest batch has been in flight for `timeout` ticks. Returns true only
+    /// once per stall.
     pub(crate) fn stalls_now(&mut self, tick: u64, timeout: u64) -> bool {
         let late = !self.under_way.is_empty() && self.oldest_since + timeout <= tick;
         let news = late && self.stall == DiskStallState::Untold;
@@ -53,7 +55,8 @@ impl InFlightPersists {
         news
     }
 
-    /// Whether to give up a leadership or a campaign. True at most once for each stall.
+    /// Whether the disk has stalled for so long that the member should step down or stop campaigning. Returns true at
+    /// most once per stall.
     ///
     /// `stored_by_voters` returns the highest index that another voter has stored, if this member leads other voters.
     pub(crate) fn gives_up_now(
@@ -92,7 +95,7 @@ impl InFlightPersists {
         self.under_way.len()
     }
 
-    /// How often the disk stalled.
+    /// The number of disk stalls so far.
     pub(crate) const fn stalls(&self) -> u64 {
         self.stalls
     }
@@ -105,8 +108,10 @@ impl InFlightPersists {
     }
 }
 
-/// A leader tolerates a stall of this many timeouts, unless another voter's disk is seen to work.
+/// A leader steps down after a disk stall of this many storage timeouts, or earlier if another voter's disk is seen to
+/// work.
 const COMMON_STALL: u64 = 5;
 
-/// After this many timeouts, about ten seconds by default, a needless election adds little to the outage.
+/// A disk stall counts as long after this many storage timeouts, about ten seconds by default. By then, a needless
+/// election adds little to the outage.
 const LONG_STALL: u64 = 32;

@@ -4,7 +4,8 @@
 //! the voter fails to take over, or its time as leader (its tenure) ends early, whatever the cause. Every member counts
 //! the failures of the others, so the count survives the voter's restarts, and doesn't depend on who leads next.
 //!
-//! The probation delays only such optional moves. A leader that must hand over now takes the best voter that is fit now.
+//! The probation delays only these optional transfers. A leader that must give up leadership at once picks the best
+//! voter that is currently fit.
 
 use core::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,24 +19,27 @@ use crate::condition::{LogGap, PeerHealthReports};
 pub(crate) struct LeaderPreference {
     /// The voters that could take over from this leader.
     candidates: BTreeMap<NodeId, LeaderCandidate>,
-    /// By member: the failed transfers and short tenures since its last long tenure.
+    /// For each member, the number of failed transfers to it and short periods as leader since it last led for a long
+    /// time.
     failures: BTreeMap<NodeId, u32>,
-    /// The targets of the transfers since the leader changed. Each counts as failed until its target leads.
+    /// The voters asked to take over since the last leader change. Each such transfer counts as failed until its target
+    /// becomes leader.
     asked: BTreeSet<NodeId>,
-    /// The last known leader, and the tick since which it is known.
+    /// The last known leader, and the tick at which it was first seen to lead.
     tenure: Option<(NodeId, u64)>,
 }
 
 #[derive(Debug)]
 struct LeaderCandidate {
     fit_since: u64,
-    /// A committed entry that the voter hasn't stored. Under load there always is one, so only its age matters.
+    /// A committed entry that the voter hasn't stored yet. Under load there always is one, so only its age shows
+    /// whether the voter lags.
     unstored: LogGap,
 }
 
 impl LeaderPreference {
-    /// Notes that `leader` leads, which ends the tenure of another member. `probation` is the initial probation period,
-    /// in ticks.
+    /// Records that `leader` is the current leader. If the previous leader led only briefly, that counts as a failure
+    /// against it. `probation` is the initial probation period, in ticks.
     pub(crate) fn observe_leader(&mut self, now: u64, leader: NodeId, probation: u64) {
         if self.tenure.is_some_and(|(known, _)| known == leader) {
             return;
@@ -50,13 +54,15 @@ impl LeaderPreference {
         }
     }
 
-    /// Updates the candidates of the leader with this `status`, at each tick. A transfer fails after `timeout` ticks.
+    /// Updates which voters could take over from the leader with this `status`. Called at each tick. `timeout` is the
+    /// number of ticks after which a leadership transfer fails.
     pub(crate) fn update(&mut self, now: u64, status: &Status, reports: &PeerHealthReports, timeout: u32) {
         let live = status.successors(timeout);
         self.candidates.retain(|node, _| live.contains(node));
         self.failures.retain(|node, _| status.membership.incarnation(*node).is_some());
         for (node, progress) in status.progress.iter().filter(|(node, _)| live.contains(node)) {
-            // It takes a timeout to see whether the voter is behind.
+            // A new candidate counts as fit only after `timeout` ticks, because it takes that long to see whether it
+            // lags.
             let new = LeaderCandidate { fit_since: now + u64::from(timeout), unstored: LogGap::default() };
             let candidate = self.candidates.entry(*node).or_insert(new);
             candidate.unstored.update(now, status.commit_index, progress.match_index);
@@ -75,10 +81,11 @@ impl LeaderPreference {
         self.candidates.clear();
     }
 
-    /// The first of `successors` with the highest priority above `least`, and the tick at which its probation ends.
+    /// Returns the first of `successors` with the highest priority above `least`, and the tick at which its probation
+    /// ends.
     ///
     /// A voter already qualifies when at most one initial probation period is left. So a leader waits for the best
-    /// voter instead of moving twice, but doesn't wait for one that keeps failing.
+    /// voter instead of causing two transfers, but doesn't wait for a voter that keeps failing.
     pub(crate) fn best(
         &self,
         now: u64,
@@ -92,10 +99,11 @@ impl LeaderPreference {
             .min_by_key(|(node, _)| Reverse(reports.priority(*node)))
     }
 
-    /// The successor in `status` with the highest priority above `least`, for a handover that can't wait.
+    /// Returns the successor in `status` with the highest priority above `least`, for a leadership transfer that can't
+    /// wait.
     ///
-    /// Earlier tenures don't matter. Only a voter that has failed to take over from this very leader is passed over, so
-    /// that the next attempt goes to another one.
+    /// Short earlier periods as leader are ignored. A voter is skipped only if it has failed to take over from the
+    /// current leader, so that the next attempt goes to another voter.
     pub(crate) fn best_now(
         &self,
         now: u64,
@@ -138,6 +146,6 @@ impl LeaderPreference {
     }
 }
 
-/// Limits the probation period: three seconds double up to 384 seconds. A shorter tenure than that counts as having
-/// ended early.
+/// The maximum number of times that the probation period doubles, from 3 to 384 seconds. Leading for less than the
+/// longest probation period counts as a failure.
 const DOUBLINGS_MAX: u32 = 7;

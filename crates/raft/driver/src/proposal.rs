@@ -64,7 +64,7 @@ pub enum ProposalRejection {
     TooLarge {
         /// The size of the body.
         bytes: u64,
-        /// The limit.
+        /// The maximum size of a body, in bytes.
         bytes_max: u64,
     },
     /// The gate refused the proposal.

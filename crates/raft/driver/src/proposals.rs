@@ -11,9 +11,9 @@ use crate::sorted_queue_map::SortedQueueMap;
 #[derive(Debug)]
 pub(crate) struct ProposalResponder<O> {
     pub(crate) response: oneshot::Sender<Result<CommittedProposal<O>, ProposeError>>,
-    /// `None` once released.
+    /// The proposal's count and byte permits; `None` once released.
     pub(crate) permits: Option<[OwnedSemaphorePermit; 2]>,
-    /// The output for a caller that waits only for the commit.
+    /// Set for a caller that waits only for the commit, not for the state machine: the output to respond with.
     pub(crate) at_commit: Option<O>,
 }
 
@@ -41,16 +41,16 @@ impl<O> ProposalResponder<O> {
 
 /// Accepted proposals by position, with the caller (`W`) that waits for the outcome.
 ///
-/// The owner limits the number of proposals.
+/// The table has no size limit: its user must limit the number of proposals.
 #[derive(Debug)]
 pub struct PendingProposals<W> {
-    /// An index may have proposals of several terms: an older leader's entry isn't lost before another entry is
-    /// applied.
+    /// Keyed by index and term, because one index can have proposals of several terms: an overwritten proposal stays
+    /// undecided until another entry is applied at its index.
     open: SortedQueueMap<(LogIndex, Term), PendingProposal<W>>,
     applied_term: Term,
 }
 
-/// A caller and its response.
+/// A waiting caller and the outcome of its proposal.
 pub type SettledProposal<W, O> = (W, Result<CommittedProposal<O>, ProposeError>);
 
 #[derive(Debug)]
@@ -73,7 +73,8 @@ impl<W> PendingProposals<W> {
         self.open.insert((position.index, position.term), PendingProposal { waiter, position, deadline: None });
     }
 
-    /// Entries were applied: returns the callers whose proposals are decided now.
+    /// Records that the entries `applied` were applied, and returns the callers whose proposals that decides, each with
+    /// its outcome.
     #[must_use = "the waiting callers must get a response"]
     pub fn resolve<O>(&mut self, applied: Vec<(Position, O)>, leader: Option<NodeId>) -> Vec<SettledProposal<W, O>> {
         let mut settled = Vec::new();
@@ -94,7 +95,8 @@ impl<W> PendingProposals<W> {
                 kept.push((waiter, Ok(CommittedProposal { position, output })));
             }
         }
-        // Terms never decrease along a log, so no entry of an older term can ever be committed after an applied entry.
+        // Fail the pending proposals of earlier terms: terms never decrease along a log, so they can no longer be
+        // committed after the applied entries.
         if self.applied_term < last_term {
             self.applied_term = last_term;
             lose(self.overwrite(|_, term| term < last_term, LogIndex(u64::MAX)));
@@ -106,7 +108,8 @@ impl<W> PendingProposals<W> {
         settled
     }
 
-    /// Leadership was lost: proposals without an outcome at `deadline` will be reported as unknown.
+    /// Sets the tick at which the pending proposals are reported as unknown, unless they have a deadline already.
+    /// Called when leadership is lost.
     pub fn set_deadline(&mut self, deadline: u64) {
         for open in self.open.values_mut() {
             open.deadline.get_or_insert(deadline);
@@ -121,7 +124,8 @@ impl<W> PendingProposals<W> {
         expired.map(|open| (open.waiter, ProposeError::Unknown { reason: Unknown::LeadershipLost })).collect()
     }
 
-    /// A snapshot replaced all entries up to `through`: the outcome of proposals up to there is unknown on this member.
+    /// Removes the proposals up to `through`, whose outcome is unknown because a snapshot replaced those entries.
+    /// Returns their callers with the errors.
     ///
     /// Call `skip` before any later entry is applied.
     #[must_use = "the waiting callers must get a response"]
@@ -130,7 +134,7 @@ impl<W> PendingProposals<W> {
         covered.map(|open| (open.waiter, ProposeError::Unknown { reason: Unknown::LeadershipLost })).collect()
     }
 
-    /// The driver stops: this member will not learn the outcome of the remaining proposals.
+    /// Removes all remaining proposals when the driver stops, and returns their callers with an `Unknown` error.
     #[must_use = "the waiting callers must get a response"]
     pub fn stop(&mut self) -> Vec<(W, ProposeError)> {
         let open = self.open.drain_from((LogIndex::ZERO, Term(0)));
@@ -146,7 +150,8 @@ impl<W> PendingProposals<W> {
 impl<O> PendingProposals<ProposalResponder<O>> {
     /// Responds to the callers that wait only for a commit, now that the entries up to `last` are committed.
     ///
-    /// A proposal of an earlier term may have been overwritten, which shows only when its index is applied.
+    /// Proposals of earlier terms are left pending: they may have been overwritten, which is known only when their
+    /// index is applied.
     pub(crate) fn respond_to_committed(&mut self, last: Position) {
         let is_due = |(_, term), open: &PendingProposal<ProposalResponder<O>>| {
             term == last.term && open.waiter.at_commit.is_some()

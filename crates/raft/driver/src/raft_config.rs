@@ -1,4 +1,4 @@
-//! The common settings of Raft, in durations.
+//! The commonly tuned Raft settings, with times as durations instead of ticks.
 
 use core::time::Duration;
 
@@ -27,20 +27,20 @@ pub struct RaftConfig {
     pub heartbeat_interval: Duration,
     /// The shortest election timeout: more than two heartbeat intervals. Default 150 ms.
     ///
-    /// With distant members or slow disks, a member waits longer by itself.
+    /// With distant members or slow disks, a member automatically lengthens its timeout.
     pub election_timeout_min: Duration,
     /// The longest election timeout: more than the shortest. Default 300 ms.
     pub election_timeout_max: Duration,
-    /// The most entries in one message to a follower, from 1 to 8,192. Default 100.
+    /// The maximum number of entries in one message to a follower, from 1 to 8,192. Default 100.
     pub max_entries_per_append: u64,
     /// The number of entries beyond which the log is compacted. Default 100,000.
     ///
     /// Up to half as many are kept for lagging members. Size and age start a
     /// [compaction](crate::CompactionPolicy) too.
     pub max_log_entries: u64,
-    /// The most bytes of commands in the log, at least 64 KiB. Default 512 MiB.
+    /// The maximum total size of the commands in the log; must be at least 64 KiB. Default 512 MiB.
     ///
-    /// Compaction begins at half as many, and a quarter is kept for lagging members. Writes wait near the limit. A
+    /// Compaction begins at half of this size, and a quarter is kept for lagging members. Writes wait near the limit. A
     /// `RaftNode` lowers the limit on a small volume, and raises it by twice the size of its snapshot.
     pub max_log_bytes: u64,
     /// How long a node retries a request before it fails. Default 10 s.
@@ -136,12 +136,13 @@ impl RaftConfig {
         self
     }
 
-    /// The settings of a driver. A driver retries nothing, so `request_timeout` is left to the caller. It compacts
-    /// by `max_log_bytes`, but enforces that limit only if its [gate](crate::AppendGate::log_bytes_max) returns it.
+    /// Converts these settings to a `DriverConfig`. A driver retries nothing, so `request_timeout` is left to the
+    /// caller. The driver compacts by `max_log_bytes`, but enforces that limit only if its
+    /// [gate](crate::AppendGate::log_bytes_max) returns it.
     ///
     /// The tick is the longest of 10, 5, 2 and 1 ms that divides the heartbeat interval and the election timeouts. The
-    /// waits for a commit, a handover and an undecided proposal grow with `election_timeout_max`. They never fall below
-    /// their defaults, since short timeouts make no disk faster.
+    /// timeouts for a commit, a leadership transfer and an undecided proposal grow with `election_timeout_max`. They
+    /// never fall below their defaults, since short timeouts make no disk faster.
     ///
     /// # Errors
     /// A field is out of range, or contradicts another.
@@ -162,7 +163,8 @@ impl RaftConfig {
         let grown = |wait: u32| ticks(election * wait / usual.election_ticks_max, tick);
         config.unknown_after_ticks = grown(config.unknown_after_ticks);
         config.handover_ticks_max = grown(config.handover_ticks_max);
-        // A pause of the loop must stay a small part of an election timeout.
+        // Scale the number of ticks that a pause of the loop counts for, so that it stays a small part of the election
+        // timeout.
         let pause = self.election_timeout_min * config.ticks_per_pause_max / usual.election_ticks_min;
         config.ticks_per_pause_max = ticks(pause, tick).min(config.ticks_per_pause_max * finer);
 
@@ -175,10 +177,11 @@ impl RaftConfig {
         Ok(config)
     }
 
-    /// The settings of a core, rounded up to a given tick: for the settings file of `blockraft-server`.
+    /// Converts these settings to the core's `Config`, rounding each time up to a multiple of `tick`. Used for the
+    /// settings file of `blockraft-server`.
     ///
     /// # Errors
-    /// The rounded times don't fit together.
+    /// The rounded times are inconsistent with each other.
     #[doc(hidden)]
     pub fn core_config(&self, tick: Duration, stall_ticks_min: u32) -> Result<Config, ConfigError> {
         let election_ticks_max = ticks(self.election_timeout_max, tick);
@@ -209,11 +212,11 @@ impl RaftConfig {
         if heartbeat * 2 >= min {
             return Err(ConfigProblem::HeartbeatsTooRare { heartbeat, min });
         }
-        // Members with one fixed timeout can split every vote.
+        // Require a range of election timeouts: members with one fixed timeout can split every vote.
         if max <= min {
             return Err(ConfigProblem::NoJitter { min, max });
         }
-        // A longer append fits no frame, and would never reach the follower.
+        // An append with more than `HEADS_MAX` entries doesn't fit in a frame, and would never reach the follower.
         if !(1..=HEADS_MAX as u64).contains(&self.max_entries_per_append) {
             return Err(ConfigProblem::AppendEntries(self.max_entries_per_append));
         }
@@ -231,12 +234,13 @@ fn ticks(time: Duration, tick: Duration) -> u32 {
     u32::try_from(time.as_nanos().div_ceil(tick.as_nanos().max(1))).unwrap_or(u32::MAX)
 }
 
-/// A smaller limit was probably meant in another unit.
+/// The smallest allowed `max_log_bytes`. A smaller value was probably meant in another unit.
 const LOG_BYTES_MIN: u64 = 64 << 10;
 
 const MILLISECOND: Duration = Duration::from_millis(1);
 
-/// Ten times as long still fits a `u32` of the shortest ticks.
+/// The longest allowed duration in a `RaftConfig`. Ten times this duration still fits a `u32` when counted in 1 ms
+/// ticks.
 const TIME_MAX: Duration = Duration::from_secs(86_400);
 
 #[cfg(test)]

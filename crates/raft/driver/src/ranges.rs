@@ -1,6 +1,6 @@
 //! Turns the appends that the core requests into messages, with entries from memory or from the log.
 //!
-//! Every message is exactly as the core meant: [`AppendRange::fill`] compares terms and digests.
+//! [`AppendRange::fill`] compares terms and digests, so a message contains exactly the entries that the core requested.
 
 use std::collections::BTreeMap;
 use std::collections::vec_deque::Iter;
@@ -15,18 +15,18 @@ use bytes::Bytes;
 use crate::body_cache::BodyCache;
 use crate::effect::{LogReadId, RangeResult};
 
-/// Ranges that wait for entries of the log. At most one for each follower: the core requests appends one after the
-/// other.
+/// The appends requested by the core that wait for their entries to be read from the log. There is at most one per
+/// follower, since the core requests a follower's appends one at a time.
 #[derive(Debug)]
 pub(crate) struct PendingAppendRanges {
-    /// The log's compacted end, whose digest is in no entry any more.
+    /// The log's compaction point. Kept here because its digest can no longer be read from any entry.
     anchor: Anchor,
-    /// Each range with the first entry of its read.
+    /// The pending log reads, each with the append that it is for and the first index being read.
     reading: BTreeMap<LogReadId, (AppendRange, LogIndex)>,
     newest_read: LogReadId,
 }
 
-/// The next step for a range.
+/// The next step in building an append that the core requested.
 #[derive(Debug)]
 pub(crate) enum AppendRangeStep {
     Send(AppendRange, FilledAppend),
@@ -37,7 +37,7 @@ pub(crate) enum AppendRangeStep {
         last: LogIndex,
         bytes_max: u64,
     },
-    /// With the first entry that was read for the range.
+    /// The append can't be built. The index is the first entry that was read for it.
     Refuse(AppendRange, LogIndex, FillAppendFailure),
 }
 
@@ -49,7 +49,7 @@ pub(crate) struct FilledAppend {
     pub(crate) sent: SentAppendReport,
 }
 
-/// Why a range can't become a message.
+/// Why an append that the core requested can't be built.
 #[derive(Debug)]
 pub(crate) enum FillAppendFailure {
     Unreadable(ReadError),
@@ -75,8 +75,8 @@ impl PendingAppendRanges {
         self.anchor = anchor;
     }
 
-    /// Decides the next step for `range`. The core requests only entries that were handed out in a batch, so entries
-    /// missing from `cache` are durable.
+    /// Builds the append for `range` from `cache`, or requests a log read. The core requests only entries that were
+    /// already passed on for writing, so any that are missing from `cache` are durable.
     pub(crate) fn plan(&mut self, range: AppendRange, cache: &BodyCache, durable: LogIndex) -> AppendRangeStep {
         let first = range.prev.index.next();
         let chain = self.prev_chain(&range, cache);
@@ -88,7 +88,7 @@ impl PendingAppendRanges {
                 Err(error) => AppendRangeStep::Refuse(range, first, FillAppendFailure::Other(error)),
             };
         }
-        // The digest at `prev` is in the entry there, so the read includes that entry.
+        // If the digest at `prev` isn't known, read the entry at `prev` too, to get its digest.
         let first = if chain.is_some() { first } else { range.prev.index };
         let request = self.next_request();
         let last = range.last.min(durable).max(first);
@@ -131,7 +131,8 @@ impl PendingAppendRanges {
         });
         entries.truncate(fitting.count().max(1));
         if entries.is_empty() && range.prev.index < range.last {
-            // The read returned only the digest: the entries after `prev` are in memory, or are read next.
+            // The read returned only the entry at `prev`. Keep its digest and plan again: the following entries are in
+            // memory, or are read next.
             range.prev_chain = Some(chain);
             return Some(self.plan(range, cache, durable));
         }

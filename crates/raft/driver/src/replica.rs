@@ -54,8 +54,9 @@ use crate::writes::LogWrites;
 /// Pass all waiting events to [`step`](Self::step), then perform the effects of [`take_effects`](Self::take_effects) in
 /// order.
 ///
-/// The caller drops messages of another incarnation than the configuration names, proposes only bodies that it can
-/// send, and stores the newest applied configuration with the state before it reports [`ReplicaEvent::Flushed`].
+/// The caller must drop messages whose sender's incarnation differs from the one in the configuration, and propose only
+/// bodies that it can send. It must also store the newest applied configuration with the state before it reports
+/// [`ReplicaEvent::Flushed`].
 #[derive(Debug)]
 pub struct Replica<G: AppendGate> {
     raft: Raft,
@@ -66,7 +67,7 @@ pub struct Replica<G: AppendGate> {
     held: HeldAppends,
     ranges: PendingAppendRanges,
     damage: LogDamageTracker,
-    /// The last applied entry at the start, whose digest the core may lack.
+    /// The last entry that was applied when the replica started. Kept because the core may not know its digest.
     first_applied: Option<Anchor>,
     compaction: LogCompactionTracker,
     retention: LogRetentionLimiter,
@@ -82,26 +83,26 @@ pub struct Replica<G: AppendGate> {
     waiting: BTreeMap<ProposalTicket, Proposal>,
     /// Proposals that the core has neither accepted nor refused yet.
     entering: SortedQueueMap<ProposalTicket, ProposalBody>,
-    /// Bodies of accepted proposals; their heads come with a later batch.
+    /// The bodies of proposals that the core has accepted, kept until the core emits their entries in a persist batch.
     accepted: SortedQueueMap<LogIndex, ProposalBody>,
     /// Replies that wait for a batch to become durable, in the order of the batches.
     sealed: VecDeque<MessageAwaitingPersist>,
     persists: InFlightPersists,
     writes: LogWrites,
-    /// The last entry of the present log that was handed out in a batch, or was in the log at the start.
+    /// The last entry of the current log that has been passed on for writing, or was already in the log at the start.
     handed: LogIndex,
     durable: LogIndex,
     backlog: ApplyBacklog,
     tick: u64,
     role: RoleStatus,
-    /// The first entry held back by the gate, as last reported to the core.
+    /// The first entry that waits for the gate to admit it, as last reported to the core.
     told_waiting: Option<LogIndex>,
     effects: Vec<Effect>,
-    /// The buffers to exchange with the core; `None` while in use.
+    /// Reusable buffers for the core's output; `None` while in use.
     ready: Option<Box<Ready>>,
 }
 
-/// A proposal on its way to the core.
+/// A proposal that hasn't been passed to the core yet.
 #[derive(Debug)]
 struct Proposal {
     /// The only term in which the proposal may enter the log.
@@ -110,12 +111,12 @@ struct Proposal {
     body: Bytes,
 }
 
-/// The state of a log at or near its limit.
+/// Backpressure state for a log that is at or near its size limit.
 #[derive(Debug, Default)]
 struct LogBackpressure {
     /// The tick since which the log has been nearly full.
     full_since: Option<u64>,
-    /// Whether the first held append waits for log space, instead of for the gate.
+    /// Whether the first waiting append is blocked by the log's size limit, rather than by the gate.
     holds_appends: bool,
     quorum_is_full: bool,
 }
@@ -236,7 +237,8 @@ impl<G: AppendGate> Replica<G> {
         core::mem::take(&mut self.effects)
     }
 
-    /// As [`take_effects`](Self::take_effects), in exchange for the empty buffer `effects`.
+    /// As [`take_effects`](Self::take_effects), but puts the effects in `effects`, which must be empty, and reuses its
+    /// allocation.
     pub(crate) fn swap_effects(&mut self, effects: &mut Vec<Effect>) {
         self.effects = core::mem::replace(effects, self.take_effects());
     }
@@ -267,10 +269,11 @@ impl<G: AppendGate> Replica<G> {
         self.role
     }
 
-    /// A read index that needs no round of heartbeats: see [`Raft::read_index_with`].
+    /// Returns a read index for a follower's read without a heartbeat round, if possible: see
+    /// [`Raft::read_index_with`].
     ///
-    /// `None` also if the follower hasn't applied the index. The round of [`ReplicaEvent::Read`] then reports the commit to
-    /// the follower, which would otherwise wait for the next message with the commit index.
+    /// Also returns `None` if the follower hasn't applied that index yet. The heartbeat round of [`ReplicaEvent::Read`]
+    /// then tells the follower the commit index, for which it would otherwise have to wait until the next message.
     #[must_use]
     pub fn read_index_with(&self, follower_read: FollowerReadState) -> Option<LogIndex> {
         self.raft
@@ -290,7 +293,7 @@ impl<G: AppendGate> Replica<G> {
         &self.gate
     }
 
-    /// The gate, for calls that aren't events. The replica learns of their consequences with the next event or tick.
+    /// Returns the gate for direct calls. The replica notices their effects only at the next event or tick.
     pub const fn gate_mut(&mut self) -> &mut G {
         &mut self.gate
     }
@@ -345,8 +348,9 @@ impl<G: AppendGate> Replica<G> {
         self.enter_held(admitted);
     }
 
-    /// Passes the admitted part of the first held append to the core. Without admitted entries, the append becomes a
-    /// bare probe: the core learns of the leader, and the leader learns that the logs agree up to here.
+    /// Passes the first `admitted` entries of the first waiting append to the core. If none were admitted, the append
+    /// is passed without entries, as a probe: the core learns of the leader, and the leader learns that the logs agree
+    /// up to here.
     fn enter_held(&mut self, admitted: usize) {
         let Some(from) = self.held.from() else { return };
         if let Some(HeldAppend { start, entries }) = self.held.admit(admitted) {
@@ -371,8 +375,8 @@ impl<G: AppendGate> Replica<G> {
         }
     }
 
-    /// Passes entries with complete payloads to the core, and keeps the bodies of the entries that the core took.
-    /// `append` has no heads.
+    /// Passes an append to the core, and caches the bodies of the entries that the core appended. `entries` have been
+    /// admitted by the gate, and `append` is their message without entries.
     fn enter(&mut self, from: NodeId, mut append: AppendEntries, mut entries: Vec<Entry>) {
         if entries.is_empty() {
             return self.raft.step(Input::Message { from, message: Message::AppendEntries(append) });
@@ -383,11 +387,13 @@ impl<G: AppendGate> Replica<G> {
         let known = entries.iter().take_while(is_known).count();
         self.raft.step(Input::Message { from, message: Message::AppendEntries(append) });
         self.durable = self.raft.durable_index();
-        // Every entry is compared: an earlier entry may be different although the last entry's position is in the log.
+        // Check every entry, not only the last: an earlier entry may differ although the last entry's position is in
+        // the log.
         let appended = entries.iter().skip(known).all(|entry| self.in_log(entry));
         self.keep(entries.drain(if appended { known } else { entries.len() }..));
         let refused = entries;
-        // An entry that is in the log already and goes out with a later batch keeps its lease.
+        // Report the remaining entries to the gate as dropped, except duplicates of entries that are in the log but not
+        // yet passed on for writing: those keep their leases.
         let pending: Vec<bool> =
             refused.iter().map(|entry| self.handed < entry.head.position.index && self.in_log(entry)).collect();
         let mut rest = refused.as_slice();
@@ -441,9 +447,10 @@ impl<G: AppendGate> Replica<G> {
         }
     }
 
-    /// Tells the core the first entry held back by the gate, if changed. The core reports the entry to the leader.
+    /// Tells the core which entry is the first that waits for the gate, if that has changed. The core reports it to the
+    /// leader.
     fn tell_waiting(&mut self) {
-        // The term is newer than that of the held appends, so their sender is no longer the leader.
+        // Discard waiting appends from an earlier term, since their sender is no longer the leader.
         if self.held.term().is_some_and(|term| term < self.role.term) {
             self.drop_held();
         }
@@ -497,7 +504,8 @@ impl<G: AppendGate> Replica<G> {
             recovered,
             alarms,
         } = ready;
-        // Publish the new term before the batch that a vote waits for: see `FollowerReadState`.
+        // Publish a new term before emitting the batch that lets a vote be sent: `FollowerReadState` requires a term
+        // that is no older than any vote sent.
         if let Some(state) = state.take() {
             self.change_role(RoleStatus { role: state.role, term: state.term, leader: state.leader });
         }
@@ -523,8 +531,8 @@ impl<G: AppendGate> Replica<G> {
             self.refuse(proposal.ticket, ProposalRejection::by_core(proposal.reason));
         }
         self.sealed.extend(sealed.drain(..));
-        // While the disk hangs, no reply is released, so their number must be limited. Peers request lost replies
-        // again.
+        // Drop the oldest replies beyond the limit, since they pile up while the disk hangs. Peers repeat requests
+        // whose replies are lost.
         let late = self.sealed.len().saturating_sub(SEALED_MAX);
         self.sealed.drain(..late);
         if let Some(persist) = persist.take() {
@@ -546,7 +554,8 @@ impl<G: AppendGate> Replica<G> {
             self.effects.push(Effect::ReadRefused { ticket: read.ticket, reason: read.reason });
         }
         if let Some(offer) = snapshot_wanted.take() {
-            // The payloads of held entries would take the space that the snapshot needs.
+            // If space is short, drop the waiting appends that the snapshot covers: their payloads would take the space
+            // that the snapshot needs.
             if self.gate.lacks_space()
                 && self.held.waiting_index().is_some_and(|index| index <= offer.least.position.index)
             {
@@ -583,14 +592,17 @@ impl<G: AppendGate> Replica<G> {
     }
 }
 
-/// The maximum number of replies that wait for the disk. A follower has a few for each sync.
+/// The maximum number of replies that may wait for a log write to become durable. A follower normally has only a few
+/// per sync.
 const SEALED_MAX: usize = 4_096;
 
-/// Three seconds, at 10 ms a tick.
+/// The default time for which a leader may lag behind another voter, or have a full log, before it transfers
+/// leadership: three seconds at 10 ms per tick.
 const TOLERANCE_TICKS: u64 = 300;
 
-/// How often the size of the log is checked.
+/// The interval, in ticks, between checks for a due compaction.
 const COMPACTION_TICKS: u64 = 10;
 
-/// How often the gate may request a compaction: each request costs a flush of the state machine.
+/// The interval, in ticks, at which the gate may request a compaction. It is long because each request costs a flush of
+/// the state machine.
 const WANTED_TICKS: u64 = 10 * COMPACTION_TICKS;

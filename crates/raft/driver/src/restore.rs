@@ -31,7 +31,7 @@ pub struct PersistedState<'a> {
 #[non_exhaustive]
 pub enum RestoreFailure {
     /// The state machine has applied entries that are missing from the log: the log lost its tail, or belongs to
-    /// another state machine, or a crash interrupted an installation: see [`reconcile`].
+    /// another state machine, or a crash interrupted a snapshot installation: see [`reconcile`].
     #[error(
         "the state machine has applied {applied}, but the log ends at {last}; \
          a program that was installing a snapshot must call `reconcile` first"
@@ -83,7 +83,7 @@ pub enum RestoreFailure {
 /// The result of [`reconcile`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReconciledLogState {
-    /// The log and the state machine match, or [`restore`] will report why not.
+    /// The log wasn't changed. Either it matches the state machine, or [`restore`] will report why not.
     AsFound,
     /// The log was reset to the state machine's position.
     Reset,
@@ -119,12 +119,13 @@ pub enum LogStateAlignmentError {
     },
 }
 
-/// Finishes an installation that a crash cut short: resets the log to the state machine's snapshot at `applied`.
+/// Finishes a snapshot installation that a crash interrupted: resets the log to the state machine's snapshot at
+/// `applied`.
 ///
 /// The log is reset if it ends before `applied` or has another entry there. Call `reconcile` before
 /// [`LogThread::start`](crate::LogThread::start), and only if the state machine knows that `applied` came from an
-/// installation, or the log knows that it [lost its tail](LogState::lost_tail). A log that lost acknowledged entries
-/// without knowing looks the same.
+/// installation, or the log knows that it [lost its tail](LogState::lost_tail). Otherwise the reset could hide an
+/// undetected loss of acknowledged entries, which looks the same.
 ///
 /// The state machine holds only committed entries. So the reset loses no committed entry: entries that conflict with
 /// the state machine were never committed.
@@ -188,8 +189,8 @@ pub fn restore(persisted: PersistedState<'_>) -> Result<RestoredState, RestoreFa
         active_membership.map_or((membership, membership_index), |(at, membership)| (membership.clone(), at.index));
     let earlier = log.memberships.iter().take_while(|(at, _)| at.index < membership_index);
     let earlier_memberships = earlier.map(|(at, membership)| (at.index, membership.clone())).collect();
-    // A snapshot becomes durable before the hard state with the snapshot's term. A vote in that term would have become
-    // durable before being sent, so no vote was given.
+    // Raise the term if the snapshot became durable before the hard state with the snapshot's term did. No vote was
+    // cast in that term, because a vote is made durable before it is sent.
     let hard_state = if log.hard_state.term < anchor.position.term {
         HardState { term: anchor.position.term, voted_for: None }
     } else {
@@ -243,5 +244,5 @@ impl LogSource<'_> {
     }
 }
 
-/// How many bytes are read at once.
+/// Maximum bytes of entries per log read during a restore.
 const READ_BYTES: u64 = 4 << 20;

@@ -1,4 +1,4 @@
-//! Keeps entries in the log that no snapshot could replace.
+//! Prevents compaction from dropping entries that are still needed when the gate provides no snapshots.
 
 use blockraft_types::{Entry, EntryKind, LogIndex};
 
@@ -11,9 +11,10 @@ pub(crate) struct LogRetentionLimiter {
     snapshots: SnapshotSupport,
     /// Whether the log may have the only copy of a configuration.
     watches_memberships: bool,
-    /// The first configuration entry that may be the only copy.
+    /// The index of the first configuration entry that may be stored nowhere but in the log.
     membership: Option<LogIndex>,
-    /// The ticks before which an alarm isn't repeated.
+    /// The earliest tick at which the log-too-long alarm may fire again. `next_snapshot` is the same for the
+    /// missing-snapshot alarm.
     next_long_log: u64,
     next_snapshot: u64,
 }
@@ -23,10 +24,12 @@ impl LogRetentionLimiter {
         Self { snapshots, watches_memberships: false, membership: None, next_long_log: 0, next_snapshot: 0 }
     }
 
-    /// Watches for configuration entries, since the state machine isn't known to store them. `first` is the first one
-    /// in the log.
+    /// Starts tracking configuration entries in the log, for a state machine that isn't known to store the
+    /// configuration. `first` is the first such entry already in the log. Returns an alarm if that entry may be the
+    /// only copy.
     pub(crate) fn watch_memberships(&mut self, first: Option<LogIndex>) -> Option<DriverAlarm> {
-        // A snapshot includes its configuration, so a program with snapshots stores it.
+        // No tracking is needed with snapshots: they include the configuration, so an application that provides them
+        // stores it.
         self.watches_memberships = self.snapshots != SnapshotSupport::Provided;
         self.membership = first.filter(|_| self.watches_memberships);
         self.membership.map(|index| DriverAlarm::UnstoredMembership { index })
@@ -42,7 +45,8 @@ impl LogRetentionLimiter {
         self.watch_memberships(Some(first.head.position.index))
     }
 
-    /// The last entry that may be dropped.
+    /// Returns the last entry that may be dropped. Without snapshots, the log must keep entries that some member lacks,
+    /// and configurations that are stored nowhere else.
     pub(crate) fn floor(&self, held_by_all: LogIndex) -> LogIndex {
         if self.snapshots != SnapshotSupport::Absent {
             return UNLIMITED;
@@ -65,7 +69,8 @@ impl LogRetentionLimiter {
         })
     }
 
-    /// Returns an alarm, if one is due, when the leader offers a snapshot.
+    /// Handles the leader's offer of a snapshot. Returns an alarm if the gate has no snapshots, at most once per
+    /// `ALARM_TICKS`.
     pub(crate) fn snapshot_wanted(&mut self, now: u64) -> Option<DriverAlarm> {
         (self.snapshots == SnapshotSupport::Absent && is_due(&mut self.next_snapshot, now))
             .then_some(DriverAlarm::NoSnapshot)
@@ -82,5 +87,5 @@ const fn is_due(next: &mut u64, now: u64) -> bool {
 
 const UNLIMITED: LogIndex = LogIndex(u64::MAX);
 
-/// A minute, at 10 ms a tick.
+/// Minimum ticks between two alarms of the same kind: one minute at 10 ms per tick.
 const ALARM_TICKS: u64 = 6_000;

@@ -4,8 +4,8 @@
 //! other messages, and so neither votes nor acknowledges entries. The node waits for all members that are reachable
 //! within an election timeout, but not for offline members. Offline members are asked when they connect: before a peer
 //! has responded, no consensus messages pass between the peer and the node. The marks of a peer are therefore only from
-//! earlier runs of the node, and are compared with the state of the disks at the start. A peer that received a promise
-//! is never asked to accept a different promise.
+//! earlier runs of the node, and are compared with the state of the disks at the start. So a peer that received a vote
+//! or an acknowledgement from the node never receives one that contradicts it.
 //!
 //! A node that has lost durable state no longer participates, and can't be repaired: replace the node.
 //!
@@ -17,8 +17,8 @@
 //! - In the last term, a loss is found only if the log has become shorter.
 //! - The node led in the last term, and lacks only entries that some other member lacked too: the mark of a leader
 //!   doesn't advance while a member is offline.
-//! - A copy passes the check beside the running node, and falls behind only afterwards: each peer is asked once.
-//!   The peers refuse such a copy instead (`ClonedMemberDetector` of `blockraft-peers`).
+//! - A copy of the node passes the check while the original is still running, and falls behind only afterwards: each
+//!   peer is asked once. The peers refuse such a copy instead (`ClonedMemberDetector` of `blockraft-peers`).
 //! - A machine was rolled back together with its memory, as virtual machines can be: the node doesn't restart, and asks
 //!   nobody.
 
@@ -33,11 +33,11 @@ use crate::high_water::HighWaterMark;
 #[derive(Debug)]
 pub struct RollbackCheck {
     node: NodeId,
-    /// The mark of the node's disks at the start.
+    /// The high-water mark of the node's disks when it started.
     own: HighWaterMark,
-    /// The members that the node waits for before taking part.
+    /// The members whose responses the node waits for before it takes part in consensus.
     awaited: BTreeSet<NodeId>,
-    /// The peers that remember no more progress than `own`. At most one entry per node.
+    /// The peers that have responded with a mark that shows no rollback.
     responded: BTreeSet<NodeId>,
 }
 
@@ -56,14 +56,15 @@ pub struct RolledBack {
     pub node: NodeId,
     /// The peer with the higher mark.
     pub by: NodeId,
-    /// The mark at the peer.
+    /// The high-water mark that the peer remembers for this node.
     pub remembered: HighWaterMark,
-    /// The mark of the node's disks at the start.
+    /// The high-water mark of the node's disks when it started.
     pub own: HighWaterMark,
 }
 
 impl RollbackCheck {
-    /// The check for a node whose disks have the mark `own`, waiting for `others`.
+    /// Starts a rollback check for a node whose disks have the high-water mark `own`. The check waits for responses
+    /// from `others`.
     #[must_use]
     pub const fn new(node: NodeId, own: HighWaterMark, others: BTreeSet<NodeId>) -> Self {
         Self { node, own, awaited: others, responded: BTreeSet::new() }
@@ -80,23 +81,24 @@ impl RollbackCheck {
         self.awaited.is_empty()
     }
 
-    /// Ends the wait: the node takes part from now on, with the peers that have responded.
+    /// Stops waiting for responses. The node now takes part in consensus, but only with the peers that have responded.
     pub fn take_part(&mut self) {
         self.awaited.clear();
     }
 
     /// Whether this node may exchange consensus messages with `peer`.
     ///
-    /// Otherwise the peer must be asked first.
+    /// If not, first ask the peer for the high-water mark that it remembers for this node.
     #[must_use]
     pub fn has_responded(&self, peer: NodeId) -> bool {
         self.responded.contains(&peer)
     }
 
-    /// Records the mark that `by` remembers; the default if `by` remembers none.
+    /// Checks the high-water mark that the peer `by` remembers for this node, and records the response. Pass the
+    /// default mark if `by` remembers none.
     ///
     /// # Errors
-    /// The disks of the node are behind `remembered`, and it must no longer participate.
+    /// The node's disks are behind `remembered`, so the node must no longer participate.
     pub fn respond(&mut self, by: NodeId, remembered: HighWaterMark) -> Result<(), RolledBack> {
         if self.own.lacks(remembered) && !self.has_responded(by) {
             return Err(RolledBack { node: self.node, by, remembered, own: self.own });

@@ -14,7 +14,7 @@ impl<K: Ord + Copy, V> SortedQueueMap<K, V> {
         Self { pairs: VecDeque::new() }
     }
 
-    /// Adds a value, in place of an earlier value of the same key.
+    /// Inserts a value, replacing any earlier value with the same key.
     pub(crate) fn insert(&mut self, key: K, value: V) {
         if self.pairs.back().is_none_or(|(last, _)| *last < key) {
             return self.pairs.push_back((key, value));

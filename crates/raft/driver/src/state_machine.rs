@@ -24,10 +24,10 @@ pub type Cause = Box<dyn Error + Send + Sync + 'static>;
 ///    and [`applied`](Self::applied) move together or not at all.
 /// 3. Skip an unknown entry. An entry that can't be applied is an [`ApplyError`], which stops the member loudly; a
 ///    command refused by the state machine's rules is an output that says so.
-/// 4. Forget the members. A compacted log doesn't know them, and a member that restarts with an old configuration can
-///    become a second leader. See [`stored_membership`](Self::stored_membership).
+/// 4. Lose the membership configuration. A compacted log no longer contains it, and a member that restarts with an old
+///    configuration can become a second leader. See [`stored_membership`](Self::stored_membership).
 pub trait StateMachine: Send + 'static {
-    /// The outcome of an entry.
+    /// The result of applying one entry, which is returned to its proposer.
     type Output: Send + 'static;
 
     /// The last applied entry with its chain digest, or the genesis anchor of the group before the first entry.
@@ -39,8 +39,8 @@ pub trait StateMachine: Send + 'static {
     /// before that, the initial configuration with index zero.
     ///
     /// Read once, when the driver starts, and used in place of [`DriverParts::membership`](crate::DriverParts). `Some`
-    /// promises that [`flush`](Self::flush) stores the configuration with the state, and so does a `membership_index`
-    /// above zero in the parts. Without that promise, the log of a gate [without
+    /// promises that [`flush`](Self::flush) stores the configuration with the state, and so does a
+    /// `DriverParts::membership_index` above zero. Without that promise, the log of a gate [without
     /// snapshots](crate::SnapshotSupport::Absent) is compacted only up to the first membership change.
     fn stored_membership(&self) -> Option<(LogIndex, Membership)> {
         None
@@ -53,7 +53,7 @@ pub trait StateMachine: Send + 'static {
     ///
     /// # Errors
     ///
-    /// [`ApplyError`] is final: the driver stops and names the entry.
+    /// [`ApplyError`] is final: the driver stops and reports the entry's index.
     fn apply(&mut self, entries: &[Entry]) -> Result<Vec<Self::Output>, ApplyError>;
 
     /// Whether [`apply`](Self::apply) usually takes only microseconds for `entries`, and waits for no write to a
@@ -66,7 +66,8 @@ pub trait StateMachine: Send + 'static {
         false
     }
 
-    /// How many of the `waiting` ranges of committed entries the next [`apply`](Self::apply) takes. By default one.
+    /// Returns how many of the `waiting` ranges of committed entries to merge into the next [`apply`](Self::apply)
+    /// call. One by default.
     ///
     /// A state machine that has fallen behind then pays the fixed cost of an `apply` once for several commits.
     #[doc(hidden)]
@@ -79,8 +80,8 @@ pub trait StateMachine: Send + 'static {
     /// The new state must be durable on return, since the log is reset to `anchor` then. A crash during the call must
     /// leave either the old or the new state intact. The default refuses; keep it if the gate never provides snapshots.
     ///
-    /// Store with the new state that it came from an installation. After a crash before the log's reset, the member
-    /// starts only if the program calls [`reconcile`](crate::reconcile) first.
+    /// Record in the new state that it came from a snapshot installation. After a crash before the log's reset, the
+    /// member starts only if the application calls [`reconcile`](crate::reconcile) first.
     ///
     /// # Errors
     ///
@@ -92,14 +93,16 @@ pub trait StateMachine: Send + 'static {
     /// Makes all applied entries durable and returns the last one.
     ///
     /// The log may be compacted up to there afterwards, so **never return an entry that a restart would lose**. A state
-    /// machine that stores nothing returns the genesis anchor: the log then stays whole, and each start replays it.
+    /// machine that stores nothing returns the genesis anchor: the log is then never compacted, and each start replays
+    /// it.
     ///
     /// # Errors
     ///
     /// [`FlushError`] is final: the driver stops.
     fn flush(&mut self) -> Result<Anchor, FlushError>;
 
-    /// A [`flush`](Self::flush) that another thread runs while later entries are applied. By default none.
+    /// Returns a closure that does the work of [`flush`](Self::flush) on another thread, while later entries are
+    /// applied. `None` by default.
     ///
     /// No entry counts as [quick](Self::is_quick) meanwhile.
     ///
@@ -110,9 +113,9 @@ pub trait StateMachine: Send + 'static {
     }
 }
 
-/// Makes the entries durable that were applied before its creation, and returns the last one.
+/// A closure that makes durable all entries applied before it was created, and returns the last of them.
 ///
-/// An error is final: the driver stops.
+/// An error is fatal: the driver stops.
 pub type BackgroundFlush = Box<dyn FnOnce() -> Result<Anchor, FlushError> + Send>;
 
 /// An entry that couldn't be applied.

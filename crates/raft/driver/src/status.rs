@@ -12,19 +12,21 @@ pub struct DriverStatus {
     pub group: GroupId,
     /// The consensus core: role, term, leader, positions, configuration, progress of the others.
     pub core: Status,
-    /// Entries in the log, after the compacted end.
+    /// The number of entries in the log, excluding compacted ones.
     pub log_entries: u64,
-    /// Bytes of bodies in the log, perhaps with a few that a compaction or truncation has dropped.
+    /// The total size of the entry bodies in the log. It may still include a few entries that were compacted or
+    /// truncated.
     pub log_bytes: u64,
-    /// Appends held back by the gate.
+    /// The number of received appends that wait for the gate to admit them.
     pub held_appends: usize,
-    /// Bytes of bodies in held appends.
+    /// The total body size of the appends that wait for the gate.
     pub held_bytes: u64,
-    /// Appends dropped after being held back, or on arrival behind held appends, since the start.
+    /// The number of appends dropped since the start, either while they waited for the gate or on arrival while others
+    /// waited.
     pub held_dropped: u64,
     /// Proposals that wait for the gate.
     pub waiting_proposals: usize,
-    /// Appends that wait for entries from the log.
+    /// The number of outgoing appends that wait for their entries to be read from the log.
     pub range_reads: usize,
     /// The followers whose next entry this leader can't read from its log, each with the error.
     pub stranded: BTreeMap<NodeId, String>,
@@ -32,7 +34,7 @@ pub struct DriverStatus {
     pub persists_inflight: usize,
     /// How often the oldest persist batch was under way for at least the longest election timeout, since the start.
     pub persist_stalls: u64,
-    /// Messages of peers dropped because the loop was behind, since the start.
+    /// The number of peer messages dropped since the start because the driver loop's queue was full.
     pub messages_dropped: u64,
 }
 

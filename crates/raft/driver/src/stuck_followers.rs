@@ -1,4 +1,4 @@
-//! Followers whose gate holds the same committed entry for too long, as seen by the leader.
+//! Lets the leader detect followers that wait too long for the payloads of the same committed entry.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,8 @@ pub(crate) struct StuckFollowers {
 }
 
 impl StuckFollowers {
-    /// The last applied entry in the log for which a follower has reported a wait for `timeout` ticks.
+    /// Returns the highest applied, uncompacted entry whose payloads some follower has reported waiting for during at
+    /// least `timeout` ticks.
     pub(crate) fn overdue(&mut self, now: u64, status: &Status, timeout: u64) -> Option<LogIndex> {
         let before = core::mem::take(&mut self.waits);
         let mut overdue = None;

@@ -30,7 +30,7 @@ impl<T: WriteTimer> TimedLog<T> {
     }
 }
 
-// A default method that isn't forwarded would hide the store's own.
+// Forward every method: the trait's default implementation would otherwise hide the wrapped store's own.
 #[warn(clippy::missing_trait_methods)]
 impl<T: WriteTimer> LogStore for TimedLog<T> {
     fn groups(&self) -> Vec<GroupId> {

@@ -1,7 +1,7 @@
-//! Pending log writes, in order: batches, and resets that wait for the state machine's snapshot.
+//! Pending log writes, in order: batches, and log resets that wait for the state machine to install a snapshot.
 //!
-//! A reset drops entries. If the state machine had not taken over their effects before, the next power cut would lose
-//! them. So a reset, and every batch behind it, waits for the installation of the snapshot.
+//! A reset drops the log's entries. If the snapshot that replaces them weren't durable yet, a power cut would lose
+//! their effects. So a reset, and every batch after it, waits until the snapshot is installed.
 
 use std::collections::VecDeque;
 
@@ -11,7 +11,7 @@ use crate::effect::Effect;
 
 #[derive(Debug, Default)]
 pub(crate) struct LogWrites {
-    /// Empty unless the first write is a reset whose installation is under way.
+    /// The blocked writes. Empty unless the first is a reset whose snapshot is still being installed.
     waiting: VecDeque<LogWrite>,
 }
 
@@ -22,7 +22,7 @@ enum LogWrite {
 }
 
 impl LogWrites {
-    /// Queues a batch, behind the reset if one is given, and emits the effects that are possible now.
+    /// Queues a log reset, if given, and then `batch`. Adds the effects that can be performed now to `effects`.
     pub(crate) fn push(&mut self, reset: Option<Anchor>, batch: LogWriteBatch, effects: &mut Vec<Effect>) {
         let is_idle = self.waiting.is_empty();
         self.waiting.extend(reset.map(LogWrite::Reset));

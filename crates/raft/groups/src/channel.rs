@@ -1,4 +1,5 @@
-//! Carries the frames and transfers between two members, inside the connection of their hosts.
+//! A channel carries the frames and bulk transfers between two members of a group, multiplexed over the connection
+//! between their hosts.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -35,13 +36,13 @@ struct PendingTransfers {
 /// The receiving side of a channel. Dropping it closes the channel.
 #[derive(Debug)]
 pub(crate) struct ChannelReceiver {
-    /// The sending task owns the connection.
+    /// Weak because the sending task owns the connection: the channel is closed once that task exits.
     connection: Weak<Connection<Arc<ChannelSender>>>,
     pub(crate) sender: Arc<ChannelSender>,
     budget: BulkBudget,
-    /// The number and the first pieces of a frame.
+    /// The frame being reassembled: its number, and the bytes received so far.
     arriving: Option<(u32, Vec<u8>)>,
-    /// The number and the header of a transfer that has yet to arrive.
+    /// A long header that arrived ahead of its bulk transfer, with the transfer's number.
     long_header: Option<(u64, Bytes)>,
 }
 
@@ -50,7 +51,7 @@ impl ChannelSender {
         Self { channel, window, transfers: Mutex::default() }
     }
 
-    /// Sends the frames of `connection` until it ends, and then tells the peer.
+    /// Sends the outgoing frames of `connection` until it closes, and then tells the peer that the channel is closed.
     async fn send_frames(self: Arc<Self>, connection: Arc<Connection<Arc<Self>>>) {
         let sending = async {
             let mut number = 0u32;
@@ -76,7 +77,7 @@ impl ChannelSender {
         }
     }
 
-    /// Sends a transfer, and waits until the member `peer` has it in its own queue.
+    /// Sends a bulk transfer, and waits until it is in the receive queue of the member `peer`.
     pub(crate) async fn send_transfer(&self, peer: NodeId, Bulk { header, body }: Bulk) -> Result<(), BulkError> {
         let channel = self.channel;
         let (number, result) = self.transfers.lock().begin();
@@ -121,7 +122,7 @@ impl PendingTransfers {
 }
 
 impl ChannelReceiver {
-    /// Also starts the task that sends the frames of `connection`.
+    /// Creates the receiving side of a channel, and spawns the task that sends the outgoing frames of `connection`.
     pub(crate) fn start(
         connection: Connection<Arc<ChannelSender>>,
         sender: Arc<ChannelSender>,
@@ -157,7 +158,7 @@ impl ChannelReceiver {
     }
 
     fn deliver(&self, frame: Bytes) {
-        // Waiting for this member would hold up all other groups.
+        // Drop the frame if this member's receive queue is full: waiting would block all other groups on the host.
         let _dropped_if_full = self.connection.upgrade().map(|connection| connection.offer(frame));
     }
 
@@ -181,8 +182,10 @@ impl Drop for ChannelReceiver {
     }
 }
 
-/// A `RaftNode` sends large appends in parts of 16 KiB, each of which fits into one piece.
+/// Maximum size of the pieces into which a frame is split. A `RaftNode` sends large appends in parts of 16 KiB, each of
+/// which fits in one piece.
 const PIECE_BYTES_MAX: usize = 17 << 10;
 
-/// The peer responds at once, so a result that takes longer was lost.
+/// How long to wait for the peer to accept or refuse a bulk transfer. The peer responds at once, so a response that
+/// takes longer was lost.
 const RESULT_TIMEOUT: Duration = Duration::from_secs(10);

@@ -9,7 +9,7 @@ use tokio_util::sync::DropGuard;
 use crate::registry::GroupRegistry;
 use crate::router::HostMessageRouter;
 
-/// The state that a host's handles share with its groups. The host stops when the last of them is dropped.
+/// The state that a host's handles share with its groups. The host stops when the last handle or group is dropped.
 #[derive(Debug)]
 pub(crate) struct SharedHost {
     pub(crate) router: Arc<HostMessageRouter>,
@@ -26,7 +26,7 @@ pub(crate) struct ExclusiveGroupLock {
 }
 
 impl ExclusiveGroupLock {
-    /// Claims `group`. Returns `None` while it is already claimed.
+    /// Takes the exclusive lock on `group`. Returns `None` if another caller holds it.
     pub(crate) fn take(host: &Arc<SharedHost>, group: &str) -> Option<Self> {
         let is_free = host.claimed.lock().insert(group.to_owned());
         is_free.then(|| Self { host: Arc::clone(host), group: group.to_owned() })

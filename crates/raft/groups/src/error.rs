@@ -10,7 +10,7 @@ use blockraft_types::NodeId;
 #[derive(thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// A name, an id or an address is wrong.
+    /// A name, an id or an address is invalid.
     #[error("{0}")]
     Invalid(String),
     /// A member of the group is running or starting on this host.
@@ -29,7 +29,7 @@ pub enum Error {
         /// The id of the stored member.
         stored: NodeId,
     },
-    /// The group was deleted on this host, and the id isn't new.
+    /// A member of the group was deleted on this host, and the requested member id isn't higher than the deleted one.
     #[error(
         "member {deleted} of the group `{group}` was deleted on this host: join the group with a higher id, or give a new \
          group another name"
@@ -55,7 +55,7 @@ pub enum Error {
     Transport(#[source] io::Error),
 }
 
-/// The message with its cause, since a `main` that returns the error prints this form.
+/// Prints the message and its cause, because a `main` that returns this error prints its `Debug` form.
 impl fmt::Debug for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match core::error::Error::source(self) {

@@ -34,7 +34,7 @@ impl Group {
 
     /// Makes [`start`](Self::start) report the member's metrics through the `metrics` facade, with the label `group`.
     ///
-    /// Install the recorder first. This takes the member's one [observer](RaftNode::observe).
+    /// Install the recorder first. A member can have only one [observer](RaftNode::observe), and this uses it.
     pub const fn with_metrics(mut self) -> Self {
         self.has_metrics = true;
         self
@@ -45,14 +45,16 @@ impl Group {
     /// A failure, now or later, affects no other group. To start the member again, get a new `Group` from the host.
     ///
     /// # Errors
-    /// As [`Builder::start`]. The builder must have the id that [`Host::group`](crate::Host::group) got.
+    /// As [`Builder::start`]. The builder must have the member id that was passed to
+    /// [`Host::group`](crate::Host::group).
     pub async fn start<A: App>(self, builder: Builder<A>) -> Result<RaftNode<A>, blockraft_raft::Error> {
         let name = self.claim.group.clone();
         let has_metrics = self.has_metrics;
-        // At this level, a filter that keeps any of the events also keeps their span.
+        // Use the error level, so that any log filter that keeps one of the group's events also keeps this span.
         let span = error_span!(parent: None, "group", name);
         let spawn = |task| drop(tokio::spawn(Instrument::in_current_span(task)));
-        // A task keeps the claim even if the caller drops the future, while another thread still opens the directory.
+        // Start on a separate task, so that the group stays locked even if the caller drops this future while another
+        // thread is still opening the directory.
         let start = tokio::spawn(builder.transport(self).start_with(rand::make_rng(), spawn).instrument(span));
         let node = start.await.unwrap_or_else(|error| resume_unwind(error.into_panic()))?;
         if has_metrics {

@@ -32,7 +32,7 @@ pub struct Host {
     id: HostId,
     address: PeerAddress,
     shared: Arc<SharedHost>,
-    /// False in simulations, which run without threads.
+    /// Whether blocking disk work runs on separate threads. False in simulations, which run without threads.
     has_threads: bool,
 }
 
@@ -83,10 +83,11 @@ impl Host {
         Ok(Self { id, address, shared: Arc::new(shared), has_threads: false })
     }
 
-    /// Connects to the host `id`, or changes its address. A program can pass all hosts, this one included.
+    /// Connects to the host `id`, or changes its address. An application may call this for every host, including this
+    /// one.
     ///
-    /// Members are listed with the addresses of their hosts, spelled as in this call and in that host's [`start`](Self::start).
-    /// The members of a host that wasn't added with its address are refused.
+    /// A member's address is its host's address, written exactly as in this call and in that host's
+    /// [`start`](Self::start). The members of a host that wasn't added with its address are refused.
     ///
     /// # Errors
     /// [`Error::Invalid`], also if another host has the address.
@@ -137,18 +138,20 @@ impl Host {
         .await
     }
 
-    /// The names of the stored groups, each with its member's id. Start them again after a restart.
+    /// Returns the names of the stored groups, each with its member's id. Use it to start them again after a restart.
     ///
-    /// A member on disk that has never had a group, such as after a failed restore, isn't listed. The call reads the disk.
+    /// A stored member that has never joined or bootstrapped its group, such as after a failed restore, isn't listed.
+    /// The call reads the disk.
     #[must_use]
     pub fn groups(&self) -> Vec<(String, NodeId)> {
         self.shared.registry.members()
     }
 
-    /// **Deletes all data of `member` of the group `name`**, and records that for ever. The call can be repeated, and never
-    /// deletes a later member.
+    /// **Deletes all data of `member` of the group `name`**, and records the deletion permanently. The call can be
+    /// repeated, and never deletes a later member.
     ///
-    /// If the group continues on other hosts, remove this member from it first. If it doesn't, delete it on every host.
+    /// If the group continues on other hosts, remove this member from the group first. Otherwise, delete the group's
+    /// member on every host.
     ///
     /// # Errors
     /// [`Error::InUse`] until the member has stopped, [`Error::OtherMember`], [`Error::Directory`], or [`Error::Invalid`] if
@@ -164,8 +167,8 @@ impl Host {
         self.shared.router.close().await;
     }
 
-    /// Runs `work` with a claim on the group. The claim lasts until `work` has finished, even if the caller drops the
-    /// future.
+    /// Runs `work` with the exclusive lock on the group `name`. The lock is held until `work` has finished, even if the
+    /// caller drops the future.
     async fn with_claim<T: Send + 'static>(
         &self,
         name: &str,
@@ -189,14 +192,16 @@ fn parse_host(id: HostId, address: impl fmt::Display) -> Result<PeerAddress, Err
     address.to_string().trim().parse().map_err(|error| Error::Invalid(format!("the address of host {}: {error}", id.0)))
 }
 
-/// Keeps other processes from taking a host's connections, and with them the traffic of all its groups.
+/// The identity policy for connections between hosts. It keeps another process from taking over a host's connections,
+/// and with them the traffic of all its groups.
 #[derive(Debug, Default)]
 struct HostIdentityPolicy {
     last_refused: Mutex<Option<Peer>>,
 }
 
 impl IdentityPolicy for HostIdentityPolicy {
-    /// Refuses a plain `RaftNode`. Any host is admitted, since the members check each other.
+    /// Admits any host, but refuses a standalone `RaftNode`. Hosts need no further check, since each group's members
+    /// verify each other.
     fn admit(&self, peer: Peer) -> Result<(), IdentityRefusal> {
         if peer.incarnation == HOST_INCARNATION { Ok(()) } else { Err(IdentityRefusal::OtherIncarnation) }
     }
@@ -209,5 +214,6 @@ impl IdentityPolicy for HostIdentityPolicy {
     }
 }
 
-/// A host has no data that its peers rely on, so one with a new disk may keep its id.
+/// The incarnation shared by all hosts. A host itself has no data that its peers rely on, so one with a new disk may
+/// keep its id.
 pub(crate) const HOST_INCARNATION: Incarnation = Incarnation::from_bytes(*b"blockraft host 1");

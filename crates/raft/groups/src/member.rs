@@ -23,7 +23,8 @@ use crate::state::{DialState, HostState, HostedMember, MemberQueues};
 pub(crate) struct MemberTransport {
     router: Arc<HostMessageRouter>,
     queues: Arc<MemberQueues>,
-    /// `None` once closed. Another member of the group may then run on this host.
+    /// The exclusive lock on the group; `None` once this transport is closed, so that another member of the group may
+    /// run on this host.
     claim: Mutex<Option<ExclusiveGroupLock>>,
 }
 
@@ -110,7 +111,7 @@ impl Transport for MemberTransport {
         })
     }
 
-    /// The probe finds only members that have a channel to this one.
+    /// Reports the member at `address` only if it already has a channel to this member. Doesn't open a new channel.
     async fn probe(&self, address: &PeerAddress) -> PeerProbeOutcome {
         let host = self.router.state.lock().hosts.get(address).copied();
         let leads_there =
@@ -135,5 +136,5 @@ impl Drop for MemberTransport {
     }
 }
 
-/// The limit for received transfers that aren't read yet: twice the bytes that a peer has in flight.
+/// Maximum total size of received bulk transfers that aren't read yet: twice the bytes that a peer has in flight.
 const UNREAD_BULK_BYTES_MAX: u32 = 16 << 20;

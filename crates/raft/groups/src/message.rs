@@ -13,10 +13,13 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct ChannelId(#[serde(with = "postcard::fixint::le")] pub(crate) u64);
 
+/// A message between two hosts.
+///
 /// - A `Piece` is followed by the bytes of frame number `frame`, from `offset` on.
-/// - A `Mark` asks for a `Receipt` for the first `sent` bytes of all pieces. `micros` is the clock of the mark's sender.
-/// - A `Transfer` uses the bulk lane, and is followed by the group's header. If that doesn't fit, it is the body of a
-///   `LongHeader`, which is sent before.
+/// - A `Mark` asks for a `Receipt` for the first `sent` bytes of all pieces. `micros` is the sender's clock, which the
+///   receipt echoes to measure the round trip.
+/// - A `Transfer` uses the bulk lane, and is followed by the header of the member's transfer. A header that doesn't fit
+///   is sent first, as the body of a `LongHeader`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum HostMessage {
     Dial(DialRequest),
@@ -30,10 +33,11 @@ pub(crate) enum HostMessage {
     TransferResult { channel: ChannelId, number: u64, is_taken: bool },
 }
 
-/// Asks for a channel to member `to`. It is repeated until a reply arrives.
+/// Asks for a channel to member `to`. The request is repeated until a reply arrives.
 ///
-/// A connection may lead to a copy of a host that runs elsewhere. Its members must neither take part nor report removals,
-/// so both hosts must agree about their addresses. A removal is also reported to a host that has dialled this one's address.
+/// The other end of a connection may be a copy of a host, running at another address. That copy's members must neither
+/// take part in a group nor report removals, so a dial is accepted only if both hosts agree on each other's addresses.
+/// As an exception, a member's removal is also reported to a host that has dialled this host's own address.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct DialRequest {
     pub(crate) channel: ChannelId,
@@ -50,7 +54,7 @@ pub(crate) enum DialVerdict {
     Accepted(PeerIdentity),
     /// No member of the group runs on the host.
     NotRunning,
-    /// The host runs this other member of the group.
+    /// The host runs a different member of the group, with this id.
     OtherMember(NodeId),
     Refused(PeerIdentity, #[serde(with = "RefusalFormat")] IdentityRefusal),
     /// The host doesn't know the dialling host, or they disagree about the address of one of them.
@@ -84,7 +88,7 @@ impl HostMessage {
         bytes.into()
     }
 
-    /// The message, and the bytes that follow it.
+    /// Decodes a message, and returns it with the raw bytes that follow it.
     pub(crate) fn decode(bytes: &Bytes) -> Option<(Self, Bytes)> {
         let (message, rest) = postcard::take_from_bytes(bytes).ok()?;
         Some((message, bytes.slice_ref(rest)))

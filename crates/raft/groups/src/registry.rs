@@ -6,7 +6,8 @@
 //! lock
 //! ```
 //!
-//! A deletion is one rename, so a crash leaves either the whole member or its tombstone. All methods block.
+//! A deletion is one rename, so a crash leaves either the member's intact directory or its tombstone. All methods
+//! block.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, TryLockError};
@@ -50,13 +51,14 @@ impl GroupRegistry {
             TryLockError::WouldBlock => io::Error::other("a running host or member uses this directory"),
             TryLockError::Error(error) => error,
         })?;
-        // A killed process may have left a rename that a power cut would still undo.
+        // Sync first: a killed process may have left an unsynced rename, which a power cut could still undo.
         sync_with_ancestors(&root)?;
         let mut records = BTreeMap::<String, GroupRecord>::new();
         let paths = fs::read_dir(&root)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
         let mut found =
             Vec::from_iter(paths.iter().filter_map(|path| Some((parse(path.file_name()?.to_str()?)?, path))));
-        // Tombstones come first, since a cancelled start may have created a deleted member's directory again.
+        // Process tombstones first, so that a deleted member's directory is ignored if a cancelled start has created it
+        // again.
         found.sort_by_key(|((_, kind, _), _)| *kind != DELETED);
         for ((group, kind, id), path) in found {
             let record = records.entry(group.to_owned()).or_default();
@@ -73,14 +75,16 @@ impl GroupRegistry {
         Ok(Self { root, records: Mutex::new(records), _lock: lock, _data: data })
     }
 
-    /// Omits members without a group: a program that restarted them as if they had one could bootstrap an empty group.
+    /// Returns the stored groups with their member ids. Omits members that have never joined their group: restarting
+    /// one like an existing member could bootstrap an empty group.
     pub(crate) fn members(&self) -> Vec<(String, NodeId)> {
         let records = self.records.lock().clone();
         let stored = records.into_iter().filter_map(|(group, record)| Some((group, record.stored?)));
         stored.filter(|(group, id)| !lacks_group(&self.path(group, MEMBER, *id))).collect()
     }
 
-    /// Returns the directory of a member, which is created if the member is new. The caller has claimed the group.
+    /// Returns the directory of a member, and creates it if the member is new. The caller must hold the group's
+    /// exclusive lock.
     pub(crate) fn add(&self, group: &str, id: NodeId) -> Result<PathBuf, Error> {
         let path = self.path(group, MEMBER, id);
         match self.record(group) {
@@ -97,13 +101,14 @@ impl GroupRegistry {
         Ok(path)
     }
 
-    /// Deletes a member, or finishes its deletion. The caller has claimed the group.
+    /// Deletes a member, or finishes its interrupted deletion. The caller must hold the group's exclusive lock.
     pub(crate) fn delete(&self, group: &str, id: NodeId) -> Result<(), Error> {
         let GroupRecord { stored, deleted } = self.record(group);
         let path = self.path(group, MEMBER, id);
         let tombstone = self.path(group, DELETED, id);
         match stored {
-            // A member that is stopping has closed its transport, and so given up its claim, before it frees its directory.
+            // Check the directory's lock file too: a stopping member releases the group lock, by closing its transport,
+            // before it releases its directory.
             Some(stored) if stored == id && is_locked(&path) => return Err(Error::InUse { group: group.to_owned() }),
             Some(stored) if stored == id => {
                 fs::rename(path, &tombstone).map_err(|source| self.failed(source))?;
@@ -136,7 +141,7 @@ impl GroupRegistry {
     }
 }
 
-/// Checks that a name is safe as a part of a file name everywhere, also where case doesn't count.
+/// Checks that a group name is safe to use in a file name on any file system, including case-insensitive ones.
 pub(crate) fn check_name(group: &str) -> Result<(), Error> {
     let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"-_.".contains(&byte);
     if (1..=NAME_BYTES_MAX).contains(&group.len()) && group.bytes().all(is_allowed) {
@@ -146,7 +151,8 @@ pub(crate) fn check_name(group: &str) -> Result<(), Error> {
     Err(Error::Invalid(format!("{group:?} can't name a group: use 1 to {NAME_BYTES_MAX} {rule}")))
 }
 
-/// The group, the kind and the id, if [`GroupRegistry::path`] makes this name. A copy such as `…-member-1.old` is no record.
+/// Parses a directory name made by [`GroupRegistry::path`] into the group, the kind and the member id. Returns `None`
+/// for any other name, such as a copy called `…-member-1.old`.
 fn parse(name: &str) -> Option<(&str, &str, NodeId)> {
     let (rest, digits) = name.strip_prefix("group-")?.rsplit_once('-')?;
     let (group, kind) = rest.rsplit_once('-')?;
@@ -154,7 +160,8 @@ fn parse(name: &str) -> Option<(&str, &str, NodeId)> {
     ([MEMBER, DELETED].contains(&kind) && check_name(group).is_ok()).then_some((group, kind, NodeId(id)))
 }
 
-/// Whether a `RaftNode` was started in the directory, or in one directly below it, and has never had a group.
+/// Whether a `RaftNode` was started in the directory, or in one directly below it, but has never joined or bootstrapped
+/// a group.
 fn lacks_group(directory: &Path) -> bool {
     let mut children = fs::read_dir(directory).into_iter().flatten().flatten();
     has_never_joined(directory) || children.any(|child| has_never_joined(&child.path()))

@@ -22,7 +22,8 @@ pub(crate) struct HostMessageRouter {
 }
 
 impl HostMessageRouter {
-    /// Runs until the transport closes.
+    /// Routes incoming frames and transfers, and repeats pending dials and receipt requests, until the transport
+    /// closes.
     pub(crate) async fn run(&self) {
         let repeats = async {
             let mut ticks = interval(REPEAT_INTERVAL);
@@ -121,5 +122,5 @@ impl HostMessageRouter {
     }
 }
 
-/// How often dials and marks are repeated, and closed channels are forgotten.
+/// The interval at which pending dials and receipt requests are repeated, and closed channels are removed.
 const REPEAT_INTERVAL: Duration = Duration::from_millis(200);

@@ -16,7 +16,7 @@ use crate::window::SendWindow;
 #[derive(Debug, Default)]
 pub(crate) struct HostState {
     pub(crate) own_address: String,
-    /// The ids of the other hosts.
+    /// The ids of the other hosts, by address.
     pub(crate) hosts: BTreeMap<PeerAddress, NodeId>,
     /// The hosts that this process has ever dialled. Any other host is connected because it has dialled this one.
     pub(crate) dialled: BTreeSet<NodeId>,
@@ -32,7 +32,8 @@ pub(crate) struct HostState {
 pub(crate) struct HostLink {
     pub(crate) window: Arc<SendWindow>,
     pub(crate) channels: BTreeMap<ChannelId, ChannelReceiver>,
-    /// Whether the host has responded at its address during this connection. Locked during a probe.
+    /// Whether a probe during this connection has confirmed that the host is at its configured address. Locked while a
+    /// probe runs.
     pub(crate) is_confirmed: Arc<Mutex<bool>>,
 }
 
@@ -55,20 +56,20 @@ pub(crate) struct MemberQueues {
 #[derive(Debug)]
 pub(crate) struct DialState {
     pub(crate) address: PeerAddress,
-    /// The host and the channel of a dial without a reply.
+    /// The host and the channel id of a dial that hasn't had a reply yet.
     pub(crate) pending: Option<(NodeId, ChannelId)>,
     /// Why the last reply opened no channel.
     pub(crate) failure: Option<String>,
 }
 
 impl HostState {
-    /// Dials the peers that have an address and no channel: those of one group, or of all.
+    /// Dials every peer that has an address but no channel: for the group `only`, or for all groups if `None`.
     pub(crate) fn dial(&mut self, only: Option<&str>) {
         for (group, member) in self.members.iter_mut().filter(|(group, _)| only.is_none_or(|only| only == *group)) {
             let connections = &member.queues.connections;
             for (to, dial) in member.dials.iter_mut().filter(|(to, _)| connections.connected(**to).is_none()) {
                 let Some(link) = self.hosts.get(&dial.address).and_then(|host| self.links.get(host)) else { continue };
-                // A repeated dial keeps its channel id, so that a reply counts however long it takes.
+                // A repeated dial to the same host reuses its channel id, so that even a very late reply is accepted.
                 dial.pending.take_if(|(host, _)| *host != link.window.host);
                 let (_, channel) = *dial.pending.get_or_insert_with(|| {
                     self.newest_channel = self.newest_channel.wrapping_add(1);
@@ -92,11 +93,13 @@ impl HostState {
         let is_known = self.hosts.iter().any(|(address, id)| *id == host && address.as_str() == from_address);
         let is_meant = to_address == self.own_address;
         let is_agreed = is_known && is_meant;
-        // A recovered copy of a host dials the real ones from another address, and must not fence them.
+        // Detect a connection to a possible copy of a host. A copy restored at another address dials the real hosts,
+        // and must not fence their members by reporting them as removed.
         let may_be_copy = !is_meant && self.dialled.contains(&host);
         let verdict = match self.members.get_mut(&group) {
             _ if may_be_copy => DialVerdict::OtherAddress,
-            // After a forced recovery, only this reply keeps the removed members from acknowledging writes.
+            // Report a removal even if the addresses or the member id don't match: after a forced recovery, only this
+            // reply stops the removed members from acknowledging writes.
             Some(member) if (!is_agreed || member.own.node != to) && member.has_removed(from) => {
                 DialVerdict::Refused(PeerIdentity(member.own), IdentityRefusal::Removed)
             }
@@ -108,8 +111,8 @@ impl HostState {
                 Err(reason) => DialVerdict::Refused(PeerIdentity(member.own), reason),
                 Ok(()) => {
                     if member.open(link, channel, from, from.node).is_err() {
-                        // An earlier channel is kept. If the dialling host has lost that channel, this reply makes it
-                        // report the loss.
+                        // An earlier channel to this peer takes precedence, so reply with its id. If the dialling host
+                        // no longer has that channel, it responds by closing it.
                         channel = member.queues.connections.route(from.node)?.channel;
                     }
                     DialVerdict::Accepted(PeerIdentity(member.own))
@@ -139,7 +142,8 @@ impl HostState {
 }
 
 impl HostLink {
-    /// Starts a probe unless the address is confirmed. Until then, the connection may lead to a copy of the host.
+    /// Returns whether the host is confirmed to be at `address`, and starts a probe if not. Until it is confirmed, the
+    /// connection may lead to a copy of the host.
     fn confirm_address(&self, address: PeerAddress) -> bool {
         let Ok(mut is_confirmed) = Arc::clone(&self.is_confirmed).try_lock_owned() else { return false };
         if *is_confirmed {
@@ -174,7 +178,8 @@ impl HostedMember {
             DialVerdict::NotRunning => Some("its host hasn't started this group, or has deleted it".to_owned()),
             DialVerdict::OtherMember(other) => Some(format!("its host runs member {other} of this group")),
             DialVerdict::Refused(PeerIdentity(by), reason) => {
-                // Every dial repeats the refusal.
+                // Report a removal only once the refusing host's address is confirmed. Skipping it for now is safe,
+                // since the next dial gets the same refusal.
                 if reason != IdentityRefusal::Removed || link.confirm_address(dial.address.clone()) {
                     self.report_refusal(by, reason);
                 }
@@ -187,7 +192,8 @@ impl HostedMember {
         }
     }
 
-    /// Reports a refusal to the member on a separate task, because a removed member writes the report to its disk.
+    /// Tells this member that `by` refused it. Runs on a separate task, because a member that learns of its removal
+    /// writes that to disk.
     fn report_refusal(&self, by: Peer, reason: IdentityRefusal) {
         let policy = Arc::clone(&self.policy);
         if reason != IdentityRefusal::Removed || policy.heeds_removal_by(by.node, by.incarnation) {

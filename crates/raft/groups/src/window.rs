@@ -34,7 +34,8 @@ struct FlowControlState {
     marked: u64,
     confirmed: u64,
     limit: u64,
-    /// The shortest round trip since the window was last small.
+    /// The shortest round trip measured since the window was last at its minimum or nearly unused. Queueing delay is
+    /// measured against it.
     base_round_trip: Duration,
 }
 
@@ -57,7 +58,8 @@ impl SendWindow {
         let _may_be_lost = self.transport.send(self.host, message.encode(&[]));
     }
 
-    /// Sends a piece when it is the caller's turn. The piece is lost only if the connection has ended.
+    /// Sends a piece of a frame, after earlier callers and once the window has capacity. The piece is lost only if the
+    /// connection has ended.
     pub(crate) async fn send(&self, piece: Bytes) {
         let _turn = self.send_lock.lock().await;
         while self.flow.lock().is_full() {
@@ -73,7 +75,7 @@ impl SendWindow {
         }
     }
 
-    /// Asks for a receipt if one is missing, since marks and receipts may be lost.
+    /// Requests a receipt again if any sent bytes are unconfirmed, since the request or the receipt may have been lost.
     pub(crate) fn repeat_mark(&self) {
         let mut flow = self.flow.lock();
         if flow.confirmed < flow.sent {
@@ -99,18 +101,19 @@ impl FlowControlState {
     }
 
     fn confirm(&mut self, position: u64, round_trip: Duration) {
-        // The receipt is repeated, or belongs to an earlier connection.
+        // Ignore a duplicate receipt, or one that belongs to an earlier connection.
         if position <= self.confirmed || self.sent < position {
             return;
         }
         let in_flight = self.sent - self.confirmed;
         let delivered = position - self.confirmed;
         self.confirmed = position;
-        // A delay that persists with the smallest window comes from the network path itself, whose latency may have
-        // grown.
+        // With the smallest window, take the measured round trip as the new baseline: a delay that persists then comes
+        // from the network path itself, whose latency may have grown.
         let is_smallest = self.limit == LIMIT_MIN || in_flight < LIMIT_MIN / 2;
         self.base_round_trip = if is_smallest { round_trip } else { round_trip.min(self.base_round_trip) };
-        // Over one round trip, the limit halves or grows by a quarter. A limit that isn't used doesn't grow.
+        // Over one round trip, the limit halves if there is queueing delay, and otherwise grows by a quarter. It grows
+        // only while at least half of it is in use.
         if round_trip - self.base_round_trip > QUEUE_DELAY_MAX {
             self.limit = self.limit.saturating_sub(delivered / 2).max(LIMIT_MIN);
         } else if in_flight >= self.limit / 2 {

@@ -11,9 +11,10 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 use tracing::{info, warn};
 
-/// Gives the transport the addresses named by configurations, and drops removed nodes, until the driver stops.
+/// Keeps the transport's peer addresses in sync with the membership, and disconnects removed nodes, until the driver
+/// stops.
 ///
-/// The caller sets the addresses of the `fixed` nodes, and those that no configuration names.
+/// The caller sets the addresses of the `fixed` nodes, and any addresses that no configuration contains.
 pub async fn keep_addresses(
     local_id: NodeId,
     mut memberships: watch::Receiver<ActiveMembership>,
@@ -31,12 +32,12 @@ pub async fn keep_addresses(
             let removed: BTreeSet<NodeId> = peers.filter(|node| membership.is_removed(*node)).collect();
             for node in removed {
                 info!(peer = node.0, "peer_removed");
-                // The node was removed before this start, perhaps by a forced recovery. It learns of that only when its
-                // dial is refused.
+                // Disconnect at once from a node that was removed before this process started, perhaps by a forced
+                // recovery. It learns of its removal only when its own dial is refused.
                 if !known.remove(&node) && !disconnect_deadlines.contains_key(&node) {
                     transport.set_peer(node, None);
                 }
-                // A leader may still be notifying the node of its removal.
+                // Delay the disconnect, because a leader may still be notifying the node of its removal.
                 disconnect_deadlines.entry(node).or_insert_with(|| Instant::now() + DISCONNECT_DELAY);
             }
         }
@@ -58,7 +59,7 @@ pub async fn keep_addresses(
     }
 }
 
-/// Gives the transport the addresses that `membership` names, except those of the `fixed` nodes.
+/// Sets the transport's peer addresses from `membership`, except those of the `fixed` nodes.
 pub fn set_addresses(local_id: NodeId, membership: &Membership, transport: &dyn Transport, fixed: &BTreeSet<NodeId>) {
     for (node, address) in membership.addresses.iter().filter(|(node, _)| **node != local_id && !fixed.contains(node)) {
         match address.parse::<PeerAddress>() {

@@ -1,7 +1,7 @@
-//! The rule by which empty members bootstrap a cluster, without I/O.
+//! Decides how empty members (those without data) bootstrap a cluster. Does no I/O.
 //!
-//! The first configuration requires that all listed members are empty at the same time. Only the first member in the
-//! list creates it. The others take their identity from a running member.
+//! The first configuration is created only if all listed members are empty at the same time, and only by the first
+//! member in the list. The others get their identity from a running member.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,18 +13,18 @@ pub struct Bootstrap<K> {
     own: K,
     incarnation: Incarnation,
     listed: BTreeSet<K>,
-    /// The members of the previous round, if all were empty.
+    /// The incarnations that the listed members reported in the previous round of queries, if all of them were empty.
     all_empty: Option<BTreeMap<K, Incarnation>>,
 }
 
 /// Another member's response to a bootstrap query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BootstrapResponse {
-    /// The member is empty, and has the same list.
+    /// The member has no data yet, and is configured with the same member list.
     Empty(Incarnation),
     /// The member belongs to a cluster.
     Running {
-        /// Whether the first configuration, or a committed one, has the requester's incarnation.
+        /// Whether the cluster's first configuration, or a committed one, contains the requester's incarnation.
         names_us: bool,
     },
 }
@@ -32,29 +32,30 @@ pub enum BootstrapResponse {
 /// The next step of an empty member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BootstrapDecision<K> {
-    /// Take the identity from this member's response.
+    /// Join the cluster, with the identity from this member's response.
     Join(K),
-    /// Store this first configuration, and respond as a running member afterwards.
+    /// Bootstrap the cluster: store this first configuration, and respond as a running member afterwards.
     Found(BTreeMap<K, Incarnation>),
-    /// The cluster exists without this incarnation. Ask again until it is added.
+    /// The cluster exists, but this incarnation isn't a member. Repeat the queries until it is added.
     AwaitAdmission,
-    /// Ask again.
+    /// The cluster can't be bootstrapped yet. Query the other members again.
     AwaitMembers {
-        /// The members that have the incarnation of an earlier member of the list.
+        /// The members that report the same incarnation as an earlier member of the list, and so appear to be copies of
+        /// it.
         copies: Vec<K>,
     },
 }
 
 impl<K: Ord + Clone> Bootstrap<K> {
-    /// Creates the state of a member that has asked nobody yet. It bootstraps the cluster only if `listed` begins with
-    /// `own`.
+    /// Creates the state of a member that hasn't queried any other yet. It bootstraps the cluster only if `own` is the
+    /// first of `listed`.
     #[must_use]
     pub const fn new(own: K, incarnation: Incarnation, listed: BTreeSet<K>) -> Self {
         Self { own, incarnation, listed, all_empty: None }
     }
 
-    /// Decides the next step from the usable responses of a round, which must have begun after the end of the previous
-    /// round.
+    /// Decides the next step from the usable responses to one round of queries. Each round must start after the
+    /// previous one has ended.
     pub fn decide(&mut self, round: &BTreeMap<K, BootstrapResponse>) -> BootstrapDecision<K> {
         let before = self.all_empty.take();
         if let Some((member, _)) =
@@ -79,8 +80,8 @@ impl<K: Ord + Clone> Bootstrap<K> {
                 empty.insert(member.clone(), incarnation);
             }
         }
-        // The responses of one round arrive at different times, and a volume may be formatted or wiped in between. Two
-        // equal rounds show a moment at which all volumes were empty.
+        // Bootstrap only after two identical rounds, which prove that all volumes were empty at one moment. One round
+        // doesn't: its responses arrive at different times, and a volume may be formatted or wiped in between.
         if self.listed.first() == Some(&self.own) && before.as_ref() == Some(&empty) {
             return BootstrapDecision::Found(empty);
         }

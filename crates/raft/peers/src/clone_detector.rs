@@ -9,19 +9,20 @@ use parking_lot::{Mutex, MutexGuard};
 /// Tracks the processes of each member from which this node has received consensus messages.
 ///
 /// Connections and pre-votes don't count: the process may run on an old copy of the data directory, and exits once it
-/// receives the high-water marks of other members. A process that sent a consensus message had everything that this
-/// node remembered at the time. The earlier process of that member lacks all later promises, and must no longer
-/// participate.
+/// receives the high-water marks of other members. A process that sent a consensus message has passed that rollback
+/// check against this node. It supersedes the member's earlier process, which lacks all later votes and
+/// acknowledgements and must no longer participate.
 ///
-/// A process that has only asked for its mark is superseded as soon as another process raises the mark: the mark in its
-/// response is then too low, and a later vote could be based on a short log.
+/// A process that has only asked for its high-water mark is superseded as soon as another process of the member raises
+/// that mark: the mark that it was sent is then too low, and it could later vote with a log that is too short.
 ///
-/// A clone doesn't get that far: it is superseded when it connects while the member [still responds](Self::record_concurrent_process).
+/// A clone of a running member is caught earlier: it is superseded when it connects while the member [still
+/// responds](Self::record_concurrent_process).
 #[derive(Debug, Default)]
 pub struct ClonedMemberDetector {
     /// The boot nonces of each member's processes, the newest first.
     starts: Mutex<BTreeMap<NodeId, VecDeque<BootNonce>>>,
-    /// Processes that have asked for their marks and not yet taken part, the newest first.
+    /// Processes that have asked for their high-water marks but haven't sent a consensus message yet, the newest first.
     requesters: Mutex<VecDeque<Peer>>,
     /// Processes that connected while another process of their node was running, the newest first.
     copies: Mutex<VecDeque<Peer>>,
@@ -30,7 +31,7 @@ pub struct ClonedMemberDetector {
 impl ClonedMemberDetector {
     /// Records the sender of a consensus message.
     ///
-    /// For members only: they are few, and every one is remembered for ever.
+    /// Call this only for members of the group: every node passed here is remembered for ever.
     pub fn heard(&self, member: Peer) {
         let mut starts = self.lock();
         let of_member = starts.entry(member.node).or_default();
@@ -47,9 +48,9 @@ impl ClonedMemberDetector {
 
     /// Records that `newcomer` connected while `running`, another process of its node, was connected and still responded.
     ///
-    /// Returns whether the newcomer must be refused. It is superseded for good only if `running` takes part. A follower
-    /// may have received consensus messages from neither process, and may see them connect in a different order than
-    /// the leader does: both would then exit.
+    /// Returns whether the newcomer must be refused. It is permanently superseded only if this node has received
+    /// consensus messages from `running`. Otherwise both processes could be made to exit: a follower that has heard
+    /// from neither may see them connect in a different order than the leader does.
     pub(crate) fn record_concurrent_process(&self, newcomer: Peer, running: Peer) -> bool {
         let gives_way = !self.takes_part(newcomer) && !self.is_superseded(running);
         if gives_way && self.takes_part(running) {
@@ -62,9 +63,11 @@ impl ClonedMemberDetector {
         self.lock().get(&peer.node).is_some_and(|starts| starts.front() == Some(&peer.boot))
     }
 
-    /// Records that `member` has raised its mark, which supersedes other processes that were sent the lower mark.
+    /// Records that the process `member` has raised its node's high-water mark, which supersedes other processes of
+    /// that node that were sent the lower mark.
     ///
-    /// A restart supersedes no new process: a transport delivers no frame of a connection after its replacement.
+    /// After an ordinary restart, the old process can't supersede the new one: a transport delivers no frames from a
+    /// connection that has been replaced.
     pub(crate) fn advanced(&self, member: Peer) {
         let mut starts = self.lock();
         let Some(of_member) = starts.get_mut(&member.node).filter(|starts| starts.front() == Some(&member.boot)) else {
@@ -102,10 +105,10 @@ fn remember(processes: &mut VecDeque<Peer>, peer: Peer) {
     }
 }
 
-/// Processes remembered per member. A process with as many successors counts as new.
+/// Maximum number of processes remembered per member. An older process is forgotten, and counts as new if it returns.
 const STARTS_REMEMBERED: usize = 16;
 
-/// How many requesters, and how many copies, are remembered for all nodes together.
+/// Maximum length of each of the lists `requesters` and `copies`, for all nodes together.
 const PROCESSES_REMEMBERED: usize = 256;
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
-//! Tells the leader whether this member keeps up, so that an unfit leader hands over to a fit voter.
+//! Sends this member's health reports to the leader, so that an unhealthy leader can transfer leadership to a healthy
+//! voter.
 //!
 //! ```text
 //! "bP" | 4 | group: u32 | applied: u64 | flags: u8 | priority: i32, if flagged | space for later fields
@@ -20,7 +21,8 @@ pub async fn report_condition<SM: StateMachine, G: AppendGate>(requests: PeerReq
     report_condition_with(requests, || false).await;
 }
 
-/// As [`report_condition`]. While `declines_leadership` holds, this member's priority doesn't attract the leadership.
+/// As [`report_condition`], but while `declines_leadership` returns true, the leader doesn't transfer leadership to
+/// this member on account of its priority.
 pub async fn report_condition_with<SM: StateMachine, G: AppendGate>(
     requests: PeerRequests<SM, G>,
     declines_leadership: impl Fn() -> bool,
@@ -45,8 +47,8 @@ pub async fn report_condition_with<SM: StateMachine, G: AppendGate>(
     }
 }
 
-/// Tells `to`, ahead of an explicit transfer, to keep the leadership. A report sent after the transfer would be lost if
-/// its sender stopped at once.
+/// Tells `to`, before an explicit leadership transfer, to keep the leadership regardless of priorities. If sent after
+/// the transfer, the report would be lost when this member stops right away.
 pub(crate) fn announce_choice<SM: StateMachine, G: AppendGate>(requests: &PeerRequests<SM, G>, to: NodeId) {
     let shared = &requests.shared;
     if shared.driver.priorities_differ() {
@@ -74,7 +76,7 @@ fn encode(group: GroupId, condition: MemberHealthReport) -> Bytes {
     frame.into()
 }
 
-/// `None` unless `frame` is a report about `group`.
+/// Decodes a health report. Returns `None` unless `frame` is a report about `group`.
 pub(crate) fn decode(group: GroupId, frame: &[u8]) -> Option<MemberHealthReport> {
     let mut frame = frame.strip_prefix(PREFIX)?;
     frame.try_get_u32_le().ok().filter(|found| *found == group.0)?;

@@ -10,7 +10,8 @@ use blockraft_types::NodeId;
 /// The name of the file in a node's directory.
 pub const NAME: &str = "fenced";
 
-/// The voter that is named in the `contents` of the file; `None` only if the file doesn't exist.
+/// Parses the `contents` of the fence file, and returns the voter that reported this node's removal; `None` only if the
+/// file doesn't exist.
 ///
 /// # Errors
 /// The file is unreadable or damaged. The node must not start, since it may be fenced.

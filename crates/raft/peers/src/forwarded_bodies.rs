@@ -1,12 +1,13 @@
-//! Keeps a forwarded batch from travelling back to the member that sent it.
+//! Avoids sending a forwarded batch back to the member that forwarded it.
 //!
-//! The sender holds a batch while it waits for the response. Meanwhile, the leader omits that body from its first append of
-//! the entry to the sender. The head of such an entry states a length of zero, but keeps its digest, by which the sender finds
-//! the body. The driver then verifies the entry like any other.
+//! The sender keeps a batch while it waits for the response. Meanwhile, the leader omits that body from its first
+//! append of the entry to the sender. The metadata of such an entry states a length of zero, but keeps the digest, by
+//! which the sender finds the body. The driver then verifies the entry like any other.
 //!
-//! A body is omitted only once, so every retransmission is complete. A sender that no longer has it turns the append
-//! into a probe for the append's last entry. It refuses that probe, and the leader repeats the entries: at once, or, if
-//! it was still probing that member, as after a lost append.
+//! A body is omitted only once, so every retransmission is complete. A sender that no longer has the body turns the
+//! append into a probe (an append without entries) for the append's last entry. The sender's core rejects that probe,
+//! and the leader resends the entries: at once, or, if it was still probing that member, as it would after a lost
+//! append.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,13 +21,15 @@ use tracing::debug;
 /// The bodies of pending forwarded batches. They share their memory with the forward requests.
 #[derive(Debug, Default)]
 pub(crate) struct ForwardedBodies {
-    /// This member's forwards, by the counters of their tickets.
+    /// The bodies that this member has forwarded, with their digests, keyed by the counter of each request's ticket.
     sent: Mutex<BTreeMap<u64, (BodyDigest, Bytes)>>,
-    /// The forwards of other members that no append to their senders has contained yet.
+    /// The bodies that other members have forwarded to this one, and that haven't yet been omitted from an append to
+    /// their sender.
     received: Mutex<BTreeSet<BodyOrigin>>,
 }
 
-/// The sender of a body, and the body's address in memory, which an entry keeps until the log is read from disk.
+/// Identifies a forwarded body by its sender and its address in memory. The log entry shares that memory, unless the
+/// entry is read back from disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct BodyOrigin {
     sender: NodeId,
@@ -46,7 +49,7 @@ pub(crate) struct SentBodyGuard<'a> {
 pub(crate) struct ReceivedBodyGuard {
     bodies: Arc<ForwardedBodies>,
     sender: NodeId,
-    /// Keeps other bytes from getting the same address.
+    /// Keeps the body's memory allocated, so that no other body can get the same address.
     body: Bytes,
 }
 
@@ -122,7 +125,8 @@ impl Drop for ReceivedBodyGuard {
     }
 }
 
-/// A smaller body usually shares a packet with its head.
+/// The minimum size of a body that is omitted from an append. A smaller body usually fits in the same packet as its
+/// entry's metadata.
 const OMITTED_BYTES_MIN: usize = 1 << 10;
 
 #[cfg(test)]

@@ -7,7 +7,7 @@
 //! A process that displaces a connected process of its node is greeted a second later. If the displaced process
 //! reconnects meanwhile, the newcomer isn't a restart, and one of the two is a copy. The policy can then refuse the
 //! newcomer before it takes part. If the policy can't tell which is the copy, the newcomer waits for as long as the
-//! other process keeps returning.
+//! other process keeps reconnecting.
 //!
 //! A peer whose newest version is below this node's oldest is never exposed to the node. Without a policy, only
 //! versions are checked.
@@ -45,7 +45,7 @@ pub struct AdmittedPeersTransport {
 struct ConnectionTakeover {
     displaced: Peer,
     newcomer: Peer,
-    /// Whether the newcomer's `Connected` event has arrived. Earlier events may be older than the newcomer.
+    /// Whether the newcomer's `Connected` event has been handled. Events before that may date from before the takeover.
     is_announced: bool,
     at: Instant,
 }
@@ -56,14 +56,14 @@ struct GuardedConnection {
     peer: Peer,
     greeting: VersionHandshake,
     notified: Instant,
-    /// The kind of the last notice from the peer.
+    /// The kind of the last handshake message from the peer.
     heard: Option<u8>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum VersionHandshake {
     Awaited,
-    /// Both ends have greeted, and this is their newest common version.
+    /// Both ends have exchanged greetings. The value is the newest wire version that both support.
     Accepted(u16),
     TooOld,
 }
@@ -75,16 +75,16 @@ impl GuardedConnection {
 }
 
 impl AdmittedPeersTransport {
-    /// Wraps `inner`, and exposes only the peers that `policy` admits, once they have greeted with at least the oldest
-    /// of `versions`.
+    /// Wraps `inner`, and exposes only the peers that `policy` admits and whose greeting reports at least the oldest of
+    /// `versions`.
     ///
-    /// Notices are handled only while a task receives from the transport.
+    /// Handshake messages are handled only while a task receives from the transport.
     #[must_use]
     pub fn new(inner: Arc<dyn Transport>, policy: Arc<dyn IdentityPolicy>, versions: RangeInclusive<u16>) -> Self {
         Self::with_policy(inner, Some(policy), versions)
     }
 
-    /// Adds only the check of versions, and returns `inner` itself if it exchanges them.
+    /// Wraps `inner` with only the wire version check, or returns `inner` unchanged if it already exchanges versions.
     #[must_use]
     pub fn versions_only(inner: Arc<dyn Transport>, versions: RangeInclusive<u16>) -> Arc<dyn Transport> {
         if inner.exchanges_versions() { inner } else { Arc::new(Self::with_policy(inner, None, versions)) }
@@ -105,13 +105,15 @@ impl AdmittedPeersTransport {
         }
     }
 
-    /// As [`Transport::receive`], without a second boxed future. No timer runs once all peers have greeted.
+    /// As [`Transport::receive`], but without allocating a second boxed future. No timer runs once all peers have
+    /// completed the handshake.
     pub async fn next(&self) -> Option<Incoming> {
         loop {
             let next_repeat = self.links.lock().values().filter_map(GuardedConnection::next_repeat).min();
             let incoming = match next_repeat {
                 None => self.inner.receive().await,
-                // Send due notices before the next frame, or a stream of frames would delay them.
+                // Resend due handshake messages before reading the next frame, or a steady stream of frames would delay
+                // them.
                 Some(due) if due <= Instant::now() => {
                     self.repeat_notices();
                     continue;
@@ -143,16 +145,19 @@ impl AdmittedPeersTransport {
         Some(self.links.lock().get(&node)?.greeting)
     }
 
-    /// Sends a greeting of the given kind or a refusal, and returns whether the peer is admitted.
+    /// Sends `peer` a handshake message: of the kind `greeting` if the peer is admitted, and otherwise a refusal.
+    /// Returns whether the peer is admitted.
     fn notify(&self, peer: Peer, greeting: u8) -> bool {
         let verdict = self.admit(peer);
-        // A removal is reported only to a peer that has dialled, and so has found this node at its configured address.
-        // Otherwise a recovered copy of a data directory would fence the real cluster from anywhere.
+        // If this node may have dialled the removed peer, disconnect instead of reporting the removal. Only a peer that
+        // dialled has found this node at its configured address. Otherwise a recovered copy of a data directory could
+        // fence the real cluster from anywhere.
         if verdict == Err(IdentityRefusal::Removed) && self.dialled.lock().remove(&peer.node) {
             self.inner.set_peer(peer.node, None);
             return false;
         }
-        // Frames go to whichever process is connected now, which must not get the verdict on another one.
+        // Send nothing while a newcomer must wait, or if another process of the node is now connected: that process
+        // would receive the verdict meant for `peer`.
         if verdict.is_ok() && self.must_wait(peer) || self.successor_of(peer).is_some() {
             return false;
         }
@@ -167,7 +172,8 @@ impl AdmittedPeersTransport {
         verdict.is_ok()
     }
 
-    /// The takeover of the connection to `node`, while the displaced process has time to reconnect.
+    /// Returns the latest takeover of the connection to `node`, as long as the displaced process still has time to
+    /// reconnect.
     fn takeover(&self, node: NodeId) -> Option<ConnectionTakeover> {
         self.takeovers.lock().get(&node).copied().filter(|takeover| takeover.at.elapsed() < RECONNECT_TIME)
     }
@@ -176,7 +182,8 @@ impl AdmittedPeersTransport {
         self.takeover(peer.node).is_some_and(|takeover| takeover.newcomer == peer)
     }
 
-    /// The process that is connected instead of `peer`. Events arrive later than the changes that they report.
+    /// Returns the other process of `peer`'s node that is connected now, if any. Asks the inner transport directly,
+    /// because its events lag behind the changes that they report.
     fn successor_of(&self, peer: Peer) -> Option<Peer> {
         let mut connected = self.inner.peers().into_iter().filter_map(|status| status.connected);
         connected.find(|other| other.node == peer.node && *other != peer)
@@ -190,7 +197,8 @@ impl AdmittedPeersTransport {
         }
     }
 
-    /// Lets the policy check the newcomer of a takeover if `peer` is the displaced process, and has reconnected since.
+    /// Updates a recent takeover when `peer` connects. If `peer` is the displaced process and has reconnected after the
+    /// newcomer, asks the policy to check the newcomer.
     fn note_connection(&self, peer: Peer) {
         let (Some(policy), Some(takeover)) = (&self.policy, self.takeover(peer.node)) else { return };
         if peer == takeover.newcomer {
@@ -212,7 +220,7 @@ impl AdmittedPeersTransport {
         }
     }
 
-    /// The event that the node sees for an event of the inner transport.
+    /// Handles an event of the inner transport, and returns the event to pass on to the node, if any.
     fn filter(&self, incoming: Incoming) -> Option<Incoming> {
         match &incoming {
             Incoming::Connected(peer) => {
@@ -225,7 +233,8 @@ impl AdmittedPeersTransport {
                 };
                 self.links.lock().insert(peer.node, link);
                 let version = self.inner.wire_version(peer.node);
-                // Without a policy, a greeting only tells the version, which the inner transport may know already.
+                // Skip the handshake if there is no policy and the inner transport already knows the peer's version: a
+                // greeting would tell nothing else.
                 if self.policy.is_none() && version != 1 {
                     return self.check_version(*peer, version);
                 }
@@ -235,7 +244,8 @@ impl AdmittedPeersTransport {
             Incoming::Disconnected(node) => {
                 let was_shown = self.shows(*node);
                 let link = self.links.lock().remove(node);
-                // An admitted process has precedence over a newcomer, even before its greeting is complete.
+                // Record a takeover even if the disconnected process was admitted but hadn't completed its handshake:
+                // it still takes precedence over a newcomer.
                 let had_claim =
                     |link: &GuardedConnection| was_shown || !self.must_wait(link.peer) && self.admit(link.peer).is_ok();
                 if let Some(link) = link.filter(|link| self.policy.is_some() && had_claim(link)) {
@@ -272,7 +282,8 @@ impl AdmittedPeersTransport {
         if is_admitted { self.check_version(from, u16::from_le_bytes([low, high])) } else { None }
     }
 
-    /// Completes the greeting of an admitted peer whose newest version is `version`.
+    /// Completes the handshake with an admitted peer whose newest wire version is `version`. Returns its `Connected`
+    /// event, unless that version is too old.
     fn check_version(&self, peer: Peer, version: u16) -> Option<Incoming> {
         let mut links = self.links.lock();
         let link = links.get_mut(&peer.node).filter(|link| link.greeting == VersionHandshake::Awaited)?;
@@ -314,7 +325,8 @@ impl Transport for AdmittedPeersTransport {
         if address.is_some() {
             self.dialled.lock().insert(node);
         }
-        // The node repeats addresses with every configuration, and a simple transport starts a dialler for each call.
+        // Skip an unchanged address: the node sets all addresses again with every configuration, and a simple transport
+        // starts a new dialler for each call.
         let is_known = || self.inner.peers().iter().any(|peer| peer.node == node && peer.address == address);
         if self.policy.is_none() || address.is_none() || !is_known() {
             self.inner.set_peer(node, address);
@@ -372,7 +384,8 @@ impl Transport for AdmittedPeersTransport {
     }
 }
 
-/// A notice is this prefix, its kind, and the sender's newest version. The frames of a node begin with `bR`.
+/// The prefix of a handshake message, which is followed by its kind and the sender's newest wire version. A node's
+/// ordinary frames begin with `bR`.
 const MAGIC: &[u8] = b"bS";
 
 /// A greeting that asks for a response.
@@ -387,7 +400,7 @@ const TOO_OLD: &str =
 
 const REPEAT_INTERVAL: Duration = Duration::from_millis(250);
 
-/// How long a process that still runs takes to reconnect after it has lost its connection.
+/// The time allowed for a process that is still running to reconnect after it has lost its connection.
 const RECONNECT_TIME: Duration = Duration::from_secs(1);
 
 #[cfg(test)]

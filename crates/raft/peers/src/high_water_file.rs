@@ -1,4 +1,4 @@
-//! Persists the high-water marks of other members across restarts.
+//! Persists the high-water marks of other members (the latest term, vote and log index seen from each) across restarts.
 //!
 //! The file `witness` of the data directory is written in the background, about once a second, and only if the marks
 //! have changed. A crash loses the marks seen since the last write. An unreadable file counts as empty, with a warning.
@@ -11,13 +11,14 @@ use blockraft_driver::high_water::HighWaterMarks;
 use tokio::time::{MissedTickBehavior, interval};
 use tracing::{field, warn};
 
-/// Reads the marks at `path`, or no marks if the file is missing or damaged.
+/// Reads the high-water marks from the file at `path`. Returns an empty set if the file is missing or damaged.
 #[must_use]
 pub fn read(path: &Path) -> HighWaterMarks {
     decode(fs::read(path), Some(path))
 }
 
-/// The marks in the contents of a file, or no marks if the file is missing or damaged.
+/// Decodes the high-water marks from the result of reading their file. Returns an empty set if the file is missing or
+/// damaged.
 #[must_use]
 pub fn marks_of(contents: io::Result<Vec<u8>>) -> HighWaterMarks {
     decode(contents, None)
@@ -35,7 +36,8 @@ fn decode(contents: io::Result<Vec<u8>>, path: Option<&Path>) -> HighWaterMarks 
     }
 }
 
-/// Hands changed `marks` to `write`, and again after a failure. Never returns.
+/// Polls `marks` once a second, and passes their encoding to `write` whenever they have changed or the last write
+/// failed. Never returns.
 pub async fn keep_marks<Written>(marks: impl Fn() -> HighWaterMarks, mut write: impl FnMut(Vec<u8>) -> Written)
 where
     Written: Future<Output = io::Result<()>>,

@@ -20,7 +20,7 @@ use crate::serving::IncomingPeerWork;
 impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
     /// Handles an event or frame from the transport, without waiting, and returns the work that is left for the caller.
     ///
-    /// `before_raft` sees each consensus message, with its bodies, just before the driver gets it.
+    /// `before_raft` is called with each consensus message and its entry bodies, just before the driver receives them.
     #[must_use]
     pub fn take(
         &self,
@@ -47,8 +47,9 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         None
     }
 
-    /// Whether the peer's id belongs to another data directory. The peer's own directory was then wiped or copied, and
-    /// lacks the promises of the other. Transports refuse such a peer when connecting; this check covers any transport.
+    /// Whether the membership records a different incarnation for the peer's id. If so, the peer's data directory was
+    /// wiped or copied, and may lack the votes and entries that this member id has acknowledged. Transports refuse such
+    /// a peer when connecting; this check covers any transport.
     fn knows_otherwise(&self, peer: Peer) -> bool {
         let known = self.shared.memberships.borrow().membership.incarnation(peer.node);
         known.is_some_and(|known| known != peer.incarnation)
@@ -61,8 +62,8 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         self.shared.changes.settle_where(|(_, asked)| *asked == peer, &ChangeMembersResult::Unknown);
     }
 
-    /// Returns a whole frame unchanged, and a frame in parts once its last part has arrived. Condition reports are
-    /// handled here.
+    /// Returns an unsplit frame unchanged. For a frame that was split into parts, returns the reassembled frame once
+    /// the last part has arrived. A peer's health report is passed to the driver instead of being returned.
     fn reassemble(&self, from: Peer, bytes: Bytes) -> Option<Bytes> {
         let Some(part) = bytes.strip_prefix(parts::MAGIC) else { return Some(bytes) };
         if let Some(condition) = conditions::decode(self.shared.group, &bytes) {
@@ -139,8 +140,8 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
                 return self.serve_forward(from.node, forward);
             }
             NodeMessage::ReadIndex(question) if question.group == self.shared.group => {
-                // The follower's state counts as a response to a heartbeat, so the rollback guard applies to it as to
-                // consensus messages.
+                // The leader treats the follower's attached state like a heartbeat response. So ignore that state if
+                // the rollback guard currently blocks consensus messages from this follower.
                 let state = state.filter(|_| self.shared.rollback_guard.may_talk(from.node));
                 return self.serve_read_index(from.node, question, state);
             }

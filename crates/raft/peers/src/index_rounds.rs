@@ -9,9 +9,9 @@ use crate::requests::{PeerRequests, ReadIndexFailure};
 /// A caller waiting for the next read index.
 pub type ReadIndexRequester = oneshot::Sender<Result<LogIndex, ReadIndexFailure>>;
 
-/// Serves requests for a read index.
+/// Serves callers that need a read index, in batches.
 ///
-/// All waiting callers share the next round, which begins after the last of them asked.
+/// All waiting callers share one leadership confirmation, which begins after the last of them has asked.
 pub async fn confirm_rounds<SM: StateMachine, G: AppendGate>(
     mut requesters: mpsc::Receiver<ReadIndexRequester>,
     requests: PeerRequests<SM, G>,
@@ -30,10 +30,10 @@ async fn respond_to_round(
 ) {
     let confirmed = confirmed.await;
     for requester in requesters {
-        // The client may have stopped waiting.
+        // Ignore a send error: the caller may have stopped waiting.
         let _ = requester.send(confirmed);
     }
 }
 
-/// The maximum number of callers that share a round.
+/// The maximum number of callers that share one read index confirmation.
 const ROUND_REQUESTERS_MAX: usize = 1_024;

@@ -23,13 +23,14 @@ use crate::removal_fence::RemovalFence;
 
 /// Checks peers against the active membership and the committed removals.
 ///
-/// Unknown ids are admitted: the handshake proves identity, and only the membership decides who is counted.
+/// Unknown ids are admitted: the handshake proves identity, and only the membership decides who counts towards a
+/// quorum.
 #[derive(Debug)]
 pub struct KnownMembers {
     known: RwLock<KnownMemberships>,
     starts: OnceLock<Arc<ClonedMemberDetector>>,
     fence: OnceLock<Arc<RemovalFence>>,
-    /// The refusals of this node by other nodes.
+    /// Which other nodes have refused a connection with this node, why, and when.
     peer_refusals: watch::Sender<RefusalTimes>,
 }
 
@@ -58,9 +59,10 @@ impl KnownMembers {
 
     /// Waits until this process must exit because other nodes refuse its identity.
     ///
-    /// Of two processes of one node at most one may run, so a single report of a later process is enough. A report of a
-    /// removal [fences](RemovalFence) the node, and makes it exit only if it has no leader and the voters that don't
-    /// report the removal can't elect one. A majority that a mistaken recovery has removed therefore keeps running.
+    /// At most one process may run as a given node, so a single peer's report that a newer process exists is enough. A
+    /// report that this node was removed [fences](RemovalFence) the node, but makes it exit only if it has no leader
+    /// and the voters that don't report the removal can't elect one. So a majority that was removed by a mistaken
+    /// forced recovery keeps running.
     pub async fn exit_reason(&self, mut roles: watch::Receiver<RoleStatus>) -> ExitReason {
         let mut peer_refusals = self.peer_refusals.subscribe();
         let mut stranded_since = None;
@@ -85,20 +87,22 @@ impl KnownMembers {
             tokio::select! {
                 biased;
                 changed = roles.changed() => if changed.is_err() {
-                    // The node has stopped, and reports the reason itself.
+                    // The driver has stopped, and the node reports that reason elsewhere, so never return an exit
+                    // reason here.
                     return pending().await;
                 },
-                // `self` owns the sender.
+                // The channel can't close, because `self` owns its sender.
                 _never_closed = peer_refusals.changed() => {}
                 () = next_check => {}
             }
         }
     }
 
-    /// Returns whether the node may stop. A service manager may restart it, so a fence must be stored first.
+    /// Persists the removal fence, and returns whether the node may exit now. A service manager may restart the node,
+    /// so it must not exit while the fence is only in memory.
     fn store_fence(&self, removed_by: &BTreeSet<NodeId>) -> bool {
         let Some(fence) = self.fence.get() else { return true };
-        // The thread that got the refusal may not have reached the fence yet.
+        // Report the removals here too: the thread that received a refusal may not have passed it to the fence yet.
         for by in removed_by {
             fence.report(*by);
         }
@@ -117,16 +121,17 @@ impl KnownMembers {
             if let Some((by, _)) = peer_refusals.borrow_and_update().keys().copied().find(|(_, why)| *why == reason) {
                 return by;
             }
-            // `self` owns the sender.
+            // The channel can't close, because `self` owns its sender.
             let _never_closed = peer_refusals.changed().await;
         }
     }
 
-    /// The reason why a node without a leader must exit after these reports of its removal; `None` if it could be part
-    /// of a quorum without the reporters.
+    /// Decides whether a node without a leader must exit, given the nodes that report its removal. Returns `None` if it
+    /// could be part of a quorum without those nodes.
     fn check_removal(&self, removed_by: &BTreeSet<NodeId>) -> Option<ExitReason> {
         let by = *removed_by.first()?;
-        // Called before taking the lock: a transport may call the policy while it holds its own lock.
+        // Query the transport before locking `known`, to avoid a deadlock: a transport may call this identity policy
+        // while it holds its own lock.
         let reachable = self.fence.get().map(|fence| fence.reachable()).unwrap_or_default();
         let active_membership = &self.known.read().active_membership;
         if !active_membership.voters.is_empty() && !is_quorum(active_membership, |voter| !removed_by.contains(voter)) {
@@ -138,20 +143,22 @@ impl KnownMembers {
 
     /// Passes the reports of this node's removal to its fence, including those that arrived during the start.
     pub fn report_removals_to(&self, fence: &Arc<RemovalFence>) {
-        // A node is assembled only once, so this is the first call.
+        // Setting the cell can't fail: this method is called only once, while the node starts.
         let _first = self.fence.set(Arc::clone(fence));
         let peer_refusals = self.peer_refusals.borrow().clone();
         let reports = peer_refusals.into_keys().filter(|(_, why)| *why == IdentityRefusal::Removed);
         reports.for_each(|(by, _)| fence.report(by));
     }
 
-    /// From now on, refuses a process if a later process of the same node has taken part in consensus.
+    /// Installs the detector of cloned members. From now on, a peer process is refused if a newer process of the same
+    /// node has taken part in consensus.
     pub fn set_clone_detector(&self, starts: Arc<ClonedMemberDetector>) {
-        // A node is assembled only once, so this is the first call.
+        // Setting the cell can't fail: this method is called only once, while the node starts.
         let _first = self.starts.set(starts);
     }
 
-    /// Adopts a configuration that became active or was committed. Only new connections are checked against it.
+    /// Updates the known membership when a configuration becomes active or is committed. Only new connections are
+    /// checked against it.
     pub fn learn(&self, active_membership: &ActiveMembership) {
         let mut known = self.known.write();
         known.active_membership.clone_from(&active_membership.membership);
@@ -179,7 +186,8 @@ impl IdentityPolicy for KnownMembers {
     }
 
     fn admit_beside(&self, newcomer: Peer, running: Peer) -> Result<(), IdentityRefusal> {
-        // A node that is still starting has received consensus messages from neither process.
+        // Refuse the second process if there is no clone detector yet: this node is still starting, so it has received
+        // no consensus message from either process.
         let starts = self.starts.get().ok_or(IdentityRefusal::Superseded)?;
         if starts.record_concurrent_process(newcomer, running) || starts.is_superseded(newcomer) {
             Err(IdentityRefusal::Superseded)
@@ -193,7 +201,8 @@ impl IdentityPolicy for KnownMembers {
         self.peer_refusals
             .send_modify(|peer_refusals| is_new = peer_refusals.insert((node, reason), Instant::now()).is_none());
         match reason {
-            // The peer may be behind: a single refusal doesn't prove that members vote with another data directory.
+            // Only warn: the refusing peer's membership may be outdated, so a single refusal doesn't prove that the
+            // cluster knows this node's id under another incarnation.
             IdentityRefusal::OtherIncarnation if is_new => {
                 warn!(peer = node.0, "refused_by_peer_that_knows_this_id_with_another_data_directory");
             }
@@ -210,10 +219,11 @@ impl IdentityPolicy for KnownMembers {
     }
 }
 
-/// The configuration from which node `own` starts its [`KnownMembers`]: the `applied` one, unless the log has a later one of
-/// this node alone, as after a forced recovery. Neither can be rolled back.
+/// Returns the initial membership for the [`KnownMembers`] of node `own`: the `applied` one, unless the log has a later
+/// one with this node as its only member, as after a forced recovery. Neither can be rolled back.
 ///
-/// Don't dial the nodes that it has removed. To them, a recovered copy of a data directory is a clone.
+/// The caller must not dial the nodes that this membership has removed. They would regard a recovered copy of a data
+/// directory as a clone.
 #[must_use]
 pub fn membership_at_start(own: NodeId, applied: (LogIndex, Membership), log: LogState) -> Membership {
     let (index, applied) = applied;
@@ -230,7 +240,7 @@ fn removal_reporters(peer_refusals: &RefusalTimes) -> BTreeSet<NodeId> {
     reports.filter(|(_, at)| at.elapsed() < REPORT_IS_CURRENT).map(|((by, _), _)| *by).collect()
 }
 
-/// Whether the voters for which `counts` holds are a majority, in both halves of a joint configuration.
+/// Whether the voters that satisfy the predicate `counts` are a majority, in both halves of a joint configuration.
 fn is_quorum(membership: &Membership, counts: impl Fn(&NodeId) -> bool) -> bool {
     let has_majority =
         |half: &BTreeMap<NodeId, Incarnation>| half.len() / 2 < half.keys().filter(|id| counts(id)).count();
@@ -269,9 +279,10 @@ pub enum ExitReason {
     },
 }
 
-/// How long a report counts towards the process's exit; the fence doesn't depend on it. Every dial repeats the report,
-/// so this must exceed the time between two dials. Over QUIC, that is a pause of up to 2 s, a name lookup that may wait
-/// 10 s for dead name servers, and a handshake of up to 5 s, which may have to be tried twice.
+/// How long a peer's report that this node was removed is considered in the decision to exit. The removal fence itself
+/// doesn't expire. Every dial repeats the report, so this must exceed the time between two dials. Over QUIC, that is a
+/// pause of up to 2 s, a name lookup that may wait 10 s for dead name servers, and a handshake of up to 5 s, which may
+/// have to be tried twice.
 const REPORT_IS_CURRENT: Duration = Duration::from_secs(30);
 
 /// How long a node waits for a leader, or for connections to a quorum, after a report of its removal.

@@ -16,33 +16,35 @@ pub trait LeaderTransferPolicy {
     /// Why the transfer failed, in the caller's terms.
     type Error;
 
-    /// Whether a failed attempt is repeated until the deadline. A single attempt gets one request timeout for its
-    /// election, beyond the deadline.
+    /// Whether a failed transfer attempt is retried until the deadline. If not, the only attempt waits up to one
+    /// request timeout for the election, even past the deadline.
     const REPEATS: bool;
 
-    /// The voter that leads already, or is ready to take over.
+    /// Returns the voter that should become the leader, if it is ready to take over or already leads.
     ///
     /// # Errors
-    /// Why no transfer should begin now.
+    /// The reason why the transfer can't begin now.
     fn target(&self) -> Result<NodeId, Self::Error>;
 
-    /// Whether it is worth waiting for this error of [`target`](Self::target) to pass.
+    /// Whether this error from [`target`](Self::target) is temporary, so that the transfer should wait and try again.
     fn is_temporary(error: &Self::Error) -> bool;
 
     /// The error when `to` was asked to take over, and didn't in time.
     fn not_elected(to: NodeId) -> Self::Error;
 
-    /// Asks another member to call [`PeerRequests::hand_over`]. By default, only the leader can transfer leadership.
+    /// Asks the leader, if that is another member, to call [`PeerRequests::hand_over`]. The default does nothing, so a
+    /// transfer then works only when it is requested at the leader.
     fn send(&self, _leader: NodeId, _term: Term, _to: NodeId) {}
 }
 
 impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
-    /// Waits until `deadline` for the plan's target to be ready, hands over to it, and returns it once it leads.
+    /// Transfers leadership to the target that `plan` chooses, waiting until `deadline` for it to be ready. Returns the
+    /// target's id once it leads.
     ///
-    /// For the rest of that term, the target doesn't hand over to a member of higher priority.
+    /// For the rest of that term, the target doesn't pass leadership on to a member of higher priority.
     ///
     /// # Errors
-    /// Those of the plan. The transfer may still happen after [`LeaderTransferPolicy::not_elected`].
+    /// The errors that `plan` produces. The transfer may still happen after [`LeaderTransferPolicy::not_elected`].
     pub async fn transfer_leadership<P: LeaderTransferPolicy + Sync>(
         &self,
         plan: &P,
@@ -61,7 +63,8 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
                 continue;
             };
             let RoleStatus { term, leader, .. } = *roles.borrow();
-            // Set before the election, so that this member's first report to the new leader says that it must stay.
+            // Record the operator's choice before the election, so that this member's first health report already tells
+            // the new leader to keep the leadership regardless of priorities.
             self.driver().choose_leader(to, if leader == Some(to) { term } else { term.next() });
             match leader {
                 Some(leader) if leader == to => return Ok(to),
@@ -95,5 +98,6 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
 /// The pause between two checks of a target that isn't ready.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Attempts are limited because each failed one blocks all writes for an election timeout.
+/// The maximum number of transfer attempts per request timeout. It is small because each failed attempt blocks all
+/// writes for an election timeout.
 const ATTEMPTS_MAX: u32 = 4;

@@ -9,7 +9,7 @@
 //! 2. Pass everything from the transport's control lane to [`PeerRequests::take`], and perform the returned [`IncomingPeerWork`].
 //! 3. Run [`keep_addresses`], [`report_condition`] and [`RemovalFence::maintain`] alongside the driver, and
 //!    [`log_outages`] or your own loop around [`MemberOutages`].
-//! 4. Store the [marks](RollbackGuard::marks) when they change, and pass them to the next start.
+//! 4. Store the [high-water marks](RollbackGuard::marks) when they change, and pass them to the next start.
 //!
 //! The crate starts no task or thread, and reads only tokio's clock, so runs in virtual time are reproducible.
 

@@ -11,7 +11,8 @@ use blockraft_types::NodeId;
 /// The name of the file in a node's directory.
 pub const NAME: &str = "undone-recoveries";
 
-/// The voters that are named in the `contents` of the file; none if the file doesn't exist.
+/// Parses the `contents` of the file into the voters whose forced recovery was undone. A missing file yields an empty
+/// set.
 ///
 /// # Errors
 /// The file is unreadable or damaged.
@@ -29,7 +30,8 @@ pub fn decode(contents: io::Result<Vec<u8>>) -> io::Result<BTreeSet<NodeId>> {
     })
 }
 
-/// The `contents` of the file with the voter `by` added. Store them before you delete the fence that names `by`.
+/// Returns the file's new contents, with the voter `by` added. Write them before deleting the fence file that records
+/// `by` as the reporter of this node's removal.
 ///
 /// # Errors
 /// As [`decode`].

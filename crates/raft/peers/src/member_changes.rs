@@ -1,7 +1,7 @@
 //! Membership changes of a running cluster, requested from any node.
 //!
-//! A request names the wanted state, not a step, and is repeated until the leader reports that state. So a request may
-//! be dropped at any time, repeated, and sent to another node.
+//! A request describes the desired membership rather than a step towards it, and is repeated until the leader reports
+//! that membership. So a request may be dropped at any time, repeated, and sent to another node.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -37,7 +37,7 @@ pub enum MemberChangeError {
     NotYet {
         /// How long the node tried.
         within: Duration,
-        /// The last obstacle.
+        /// The most recent reason why the change had to wait.
         reason: MemberChangeBlocker,
     },
     /// This node is stopping or has stopped.
@@ -52,13 +52,13 @@ pub enum MemberChangeBlocker {
     /// No leader could be asked.
     #[error("no leader is known: a majority of the members must be up and connected")]
     NoLeader,
-    /// The leader refused for now.
+    /// The leader refused the change for a temporary reason.
     #[error(transparent)]
     Leader(MembershipChangeRefusal),
     /// A learner can't use the cluster's bucket.
     #[error("node {node} hasn't used the cluster's bucket yet: `blockraft bucket status` says why")]
     NoBucket {
-        /// The learner.
+        /// The id of the learner that can't use the bucket.
         node: NodeId,
     },
     /// The change is in the log and not finished.
@@ -67,7 +67,7 @@ pub enum MemberChangeBlocker {
     /// A voter reports this node as removed.
     #[error("node {by} reports that this node was removed from the cluster, so this node accepts no changes")]
     Superseded {
-        /// The voter.
+        /// The id of the voter that reports the removal.
         by: NodeId,
     },
 }
@@ -105,8 +105,9 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
                     outcome = MemberChangeOutcome::Changed;
                     reason = MemberChangeBlocker::UnderWay;
                 }
-                // The change was reverted, was completed, or is committed and not finished. An empty change succeeds
-                // once no other is under way.
+                // There is nothing to revert: the earlier change was already reverted, was completed, or is committed
+                // and still finishing. Wait for it by requesting an empty change, which succeeds once no other change
+                // is under way.
                 Some(ChangeMembersResult::Refused(MembershipChangeRefusal::NothingToRevert)) => {
                     question = &no_change;
                     continue;
@@ -116,14 +117,15 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
                 }
                 Some(ChangeMembersResult::Refused(refusal)) => return Err(MemberChangeError::Refused(refusal)),
                 Some(ChangeMembersResult::Unknown) | None => {
-                    // The leader may have begun the change.
+                    // Without a definite response, assume that the leader has begun the change, so that a later success
+                    // is reported as `Changed`.
                     outcome = MemberChangeOutcome::Changed;
                 }
             }
             if Instant::now() >= deadline {
                 return Err(MemberChangeError::NotYet { within, reason });
             }
-            // Any new configuration may remove the obstacle.
+            // Retry early if the configuration changes, since that may unblock the request.
             if timeout(PAUSE, memberships.changed()).await.is_ok_and(|news| news.is_err()) {
                 return Err(MemberChangeError::Stopping);
             }
@@ -131,8 +133,8 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         }
     }
 
-    /// Whether this node was removed, and the last configuration known here is as `change` asks. A removed node can't
-    /// ask the leader.
+    /// Whether this node was removed, and the last configuration that it knows already satisfies `change`. This is
+    /// checked locally because a removed node can't ask the leader.
     fn left_after(&self, change: &MembershipChange) -> bool {
         let memberships = self.driver().memberships();
         let ActiveMembership { membership, membership_status, .. } = &*memberships.borrow();

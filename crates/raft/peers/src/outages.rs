@@ -1,4 +1,4 @@
-//! Warns at a limited rate of members that can't be reached, and says why.
+//! Logs rate-limited warnings about unreachable members, with the cause.
 
 use core::time::Duration;
 use std::collections::BTreeMap;

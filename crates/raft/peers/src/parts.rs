@@ -1,6 +1,7 @@
-//! Sends large appends and forwards in parts, so that both ends of a slow link can see them progress.
+//! Splits large append messages and forwarded command batches into parts, so that both ends of a slow link can see them
+//! progress.
 //!
-//! The control lane keeps its order, so heartbeats wait behind a large frame, possibly for many election timeouts.
+//! The control lane delivers in order, so heartbeats wait behind a large frame, possibly for many election timeouts.
 //! While a frame arrives slowly, the receiver reports that to its own driver, and sends receipts to the sender. The
 //! sender never waits for a receipt, and a frame that arrives quickly causes none.
 //!
@@ -9,7 +10,7 @@
 //! ```
 //!
 //! Numbers are little-endian. A receipt repeats the header of a part with its own kind, and has no bytes. Kind 4 is a
-//! [report](crate::conditions).
+//! [health report](crate::conditions).
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -28,7 +29,8 @@ use tokio::time::{Instant, sleep};
 pub(crate) struct MultipartMessageTransfers {
     transport: Arc<dyn Transport>,
     group: GroupId,
-    /// The number of the last frame. Locked while a frame is queued, so that the parts of two frames don't interleave.
+    /// The sequence number of the last frame that was split into parts. Locked while a frame is queued, so that the
+    /// parts of two frames don't interleave.
     number: Mutex<u32>,
     links: Mutex<BTreeMap<NodeId, PeerTransferState>>,
 }
@@ -36,25 +38,26 @@ pub(crate) struct MultipartMessageTransfers {
 #[derive(Debug, Default)]
 struct PeerTransferState {
     arriving: Option<PartialMessage>,
-    /// When a slow frame last progressed, in either direction.
+    /// When a slowly transferred frame last made progress, to or from this peer.
     progressed: Option<Instant>,
-    /// When the peer's last receipt arrived.
+    /// When the peer last confirmed that it had received a part of a frame.
     confirmed: Option<Instant>,
-    /// Since when the transport has refused a part of every frame.
+    /// When the send queue began to overflow: since then, no split frame has been queued completely. `None` if the last
+    /// one was.
     overflowed: Option<Instant>,
-    /// How often the size of the parts was doubled for this connection.
+    /// How many times the part size has been doubled for this connection.
     doublings: u32,
 }
 
 #[derive(Debug)]
 struct PartialMessage {
-    /// The header of the next part.
+    /// The header that the next part of this frame must have.
     next: MessagePartHeader,
     bytes: Vec<u8>,
     reported: Instant,
 }
 
-/// The result of a part or a receipt.
+/// The result of handling a received frame part or receipt: progress to report, and the frame if it is now complete.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct MessagePartOutcome {
     pub(crate) progress: Option<(Term, MessageTransitProgress)>,
@@ -85,13 +88,14 @@ impl MultipartMessageTransfers {
 
     /// Queues a frame, in parts if it is large. After an error the frame never arrives.
     ///
-    /// The encoder has checked the frame's size. Its bodies are copied once, directly into the parts.
+    /// The encoder has already checked the frame's size. The frame's bodies are copied once, directly into the parts.
     pub(crate) fn send(&self, to: NodeId, kind: MessagePartKind, term: Term, frame: Frame) -> Result<(), SendError> {
         let length = frame.frame_bytes();
         if length <= PART_BYTES {
             return self.transport.send(to, frame.into_contiguous());
         }
-        // Otherwise retries could keep the queue full of incomplete frames.
+        // Refuse the frame while an overflowed send queue is still draining. Otherwise retries could keep the queue
+        // full of incomplete frames.
         let size = match self.links.lock().entry(to).or_default() {
             link if link.is_draining() => return Err(SendError::QueueFull { peer: to }),
             link => (PART_BYTES << link.doublings).min(CONTROL_FRAME_BYTES_MAX as usize - HEADER_BYTES),
@@ -103,14 +107,16 @@ impl MultipartMessageTransfers {
         let sent = header
             .split(&frame, size)
             .try_for_each(|(offset, part)| self.transport.send(to, part).map_err(|error| (offset, error)));
-        // A missing connection says nothing about the size of the queue.
+        // Don't record a failure due to a missing connection as an overflow: it says nothing about the capacity of the
+        // send queue.
         if !matches!(sent, Err((_, SendError::NotConnected { .. }))) {
             self.links.lock().entry(to).or_default().record(sent.as_ref().err().map(|(offset, _)| *offset));
         }
         sent.map_err(|(_, error)| error)
     }
 
-    /// Handles a part or a receipt, without its [`MAGIC`]. `None` if it is malformed or doesn't continue a frame.
+    /// Handles a received frame part or receipt, whose [`MAGIC`] prefix has been stripped. Returns `None` if it is
+    /// malformed, or isn't the expected next part of a frame.
     pub(crate) fn receive(&self, from: NodeId, mut part: &[u8]) -> Option<MessagePartOutcome> {
         let header = MessagePartHeader::decode(&mut part).filter(|header| header.group == self.group)?;
         let now = Instant::now();
@@ -155,7 +161,7 @@ impl MultipartMessageTransfers {
         self.links.lock().remove(&peer);
     }
 
-    /// Waits until `time` has passed without progress of a slow frame to or from `peer`.
+    /// Waits until no slowly transferred frame to or from `peer` has made progress for the duration `time`.
     pub(crate) async fn idle_for(&self, peer: NodeId, time: Duration) {
         let mut left = time;
         while !left.is_zero() {
@@ -171,9 +177,11 @@ impl PeerTransferState {
         self.overflowed.is_some() && self.confirmed.is_some_and(|at| at.elapsed() < DRAINED_AFTER)
     }
 
-    /// Records the offset at which the transport refused a frame, if it did.
+    /// Records the result of queueing a split frame: the offset of the part that the transport refused, or `None` if it
+    /// accepted all.
     ///
-    /// A drained queue that takes only some parts counts frames instead of bytes, so it needs fewer and larger parts.
+    /// If even a drained send queue accepts only some of the parts, its limit is a number of frames rather than bytes.
+    /// The part size is then doubled, so that fewer parts are needed.
     fn record(&mut self, refused_at: Option<u32>) {
         if refused_at.is_some_and(|offset| offset > 0)
             && self.overflowed.take_if(|since| since.elapsed() >= DRAINED_AFTER).is_some()
@@ -205,7 +213,7 @@ impl MessagePartHeader {
         })
     }
 
-    /// The encoded header, with capacity for a part of `part_bytes` bytes.
+    /// Encodes the header into a new buffer that has spare capacity for a part of `part_bytes` bytes.
     fn with_capacity(self, part_bytes: usize) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(HEADER_BYTES + part_bytes);
         bytes.put_slice(MAGIC);
@@ -233,21 +241,23 @@ impl MessagePartHeader {
     }
 }
 
-/// Whole frames begin with `bR`, and greetings with `bS`.
+/// The prefix that identifies frame parts, receipts and health reports. Unsplit frames begin with `bR`, and greetings
+/// with `bS`.
 pub(crate) const MAGIC: &[u8] = b"bP";
 
 const HEADER_BYTES: usize = 27;
 
-/// A part takes 13 ms at 10 Mbit/s. Two parts and a heartbeat interval must fit into the shortest election timeout.
+/// The initial size of a frame part, which takes 13 ms to send at 10 Mbit/s. Two parts and a heartbeat interval must
+/// fit into the shortest election timeout.
 pub(crate) const PART_BYTES: usize = 16 << 10;
 
-/// Parts grow to 4 MiB at most.
+/// The maximum number of times that the part size is doubled, which limits a part to 4 MiB.
 const DOUBLINGS_MAX: u32 = 8;
 
-/// The minimum time before the first report on a frame, and between two reports.
+/// The minimum time before the receiver first reports the progress of an arriving frame, and between two such reports.
 const REPORT_INTERVAL: Duration = Duration::from_millis(10);
 
-/// A queue counts as empty after this time without a receipt.
+/// The send queue for a peer is assumed to be empty once that peer has confirmed no frame part for this long.
 const DRAINED_AFTER: Duration = Duration::from_millis(100);
 
 #[cfg(test)]

@@ -6,13 +6,14 @@ use foldhash::HashMap;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::oneshot;
 
-/// Waiting callers by key.
+/// The callers that are waiting for a response, indexed by request key.
 #[derive(Debug)]
 pub struct PendingRequests<K, V> {
     requesters: Mutex<HashMap<K, WaitingCallers<V>>>,
 }
 
-/// The callers of one key, in order of arrival. Most keys have one, which needs no allocation.
+/// The callers that wait on one request key, in order of arrival. Most keys have a single caller, which needs no
+/// allocation.
 #[derive(Debug)]
 struct WaitingCallers<V> {
     earlier: Vec<oneshot::Sender<V>>,
@@ -33,12 +34,12 @@ impl<K: Eq + Hash + Clone, V: Clone> PendingRequests<K, V> {
     pub fn settle(&self, key: &K, value: V) {
         let Some(requesters) = self.lock().remove(key) else { return };
         for requester in requesters.earlier.into_iter().chain(requesters.latest) {
-            // The caller may have stopped waiting.
+            // Ignore a send error: the caller may have stopped waiting.
             drop(requester.send(value.clone()));
         }
     }
 
-    /// Responds to all callers whose key is picked by `concerns`, in the order of the keys.
+    /// Sends `value` to all callers whose key satisfies the predicate `concerns`, in key order.
     pub(crate) fn settle_where(&self, concerns: impl Fn(&K) -> bool, value: &V)
     where
         K: Ord,
@@ -51,7 +52,6 @@ impl<K: Eq + Hash + Clone, V: Clone> PendingRequests<K, V> {
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<K, WaitingCallers<V>>> {
-        // No statement under the lock can panic.
         self.requesters.lock()
     }
 }

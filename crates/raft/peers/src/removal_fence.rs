@@ -2,9 +2,9 @@
 //!
 //! After a forced recovery, the removed members may return as a majority, and only the survivor's refusals tell them
 //! that they are superseded. A fenced node exchanges no consensus messages, so it counts towards no quorum, and it
-//! acknowledges nothing. The survivor's silence proves nothing, so the fence is [stored](crate::fence_file), and a running
-//! node never lifts it. To undo a mistaken recovery, the operator has the file deleted before a start, and the
-//! reporter is [recorded](crate::lifted_fence_file).
+//! acknowledges nothing. If the survivor stops responding, the removal still stands, so the fence is
+//! [stored](crate::fence_file), and a running node never lifts it. To undo a mistaken recovery, the operator has the
+//! fence file deleted before a start, and the reporting voter is [recorded](crate::lifted_fence_file).
 //!
 //! A healthy cluster makes no false report, however far the reporter lags: a node reports only committed removals, and a
 //! new id is higher than all removed ones. Four kinds of reports are ignored, because they may come from a recovery
@@ -42,11 +42,11 @@ use crate::{fence_file, lifted_fence_file};
 #[derive(Debug)]
 pub struct RemovalFence {
     own: NodeId,
-    /// Weak, because the transport's policy holds the fence.
+    /// Weak to avoid a reference cycle: the transport's identity policy owns a reference to this fence.
     transport: Weak<dyn Transport>,
     state: Mutex<RemovalFenceState>,
     superseded_by: watch::Sender<Option<NodeId>>,
-    /// The writer of the file, until it has succeeded.
+    /// The function that writes the fence file; `None` once the file has been written.
     unwritten: Mutex<Option<PendingFileWrite>>,
     undone_writer: Mutex<Option<UndoneRemovalWriter>>,
 }
@@ -97,10 +97,11 @@ impl RemovalFence {
         }
     }
 
-    /// Continues from the [`stored`](fence_file::decode) fence. Call this before the driver starts, and before any report.
+    /// Restores the [`stored`](fence_file::decode) fence of an earlier run. Call this before the driver starts, and
+    /// before any removal is reported.
     ///
-    /// `write` replaces the file durably. It blocks the caller of [`report`](Self::report), since a node may exit right
-    /// after the report. It is never called again after a success.
+    /// `write` must replace the fence file durably. It blocks the caller of [`report`](Self::report), since a node may
+    /// exit right after the report. It is never called again after a success.
     pub fn restore(&self, stored: Option<NodeId>, write: impl Fn(&[u8]) -> io::Result<()> + Send + 'static) {
         if let Some(by) = stored {
             self.raise(by);
@@ -110,15 +111,17 @@ impl RemovalFence {
         }
     }
 
-    /// Ignores the reports of the [`stored`](lifted_fence_file::decode) voters. Call this when you call [`restore`](Self::restore).
+    /// Restores the [`stored`](lifted_fence_file::decode) voters whose forced recovery was undone, so that their
+    /// reports of this node's removal are ignored. Call this when you call [`restore`](Self::restore).
     ///
-    /// `write` replaces their file durably.
+    /// `write` must durably replace the file that lists these voters.
     pub fn restore_undone(&self, stored: BTreeSet<NodeId>, write: impl Fn(&[u8]) -> io::Result<()> + Send + 'static) {
         self.state.lock().undone = stored;
         *self.undone_writer.lock() = Some(UndoneRemovalWriter(Box::new(write)));
     }
 
-    /// The voters whose reports are ignored, because the operator has undone their forced recovery.
+    /// The voters whose reports of this node's removal are ignored, because the operator has undone their forced
+    /// recovery.
     #[must_use]
     pub fn undone_recoveries(&self) -> BTreeSet<NodeId> {
         self.state.lock().undone.clone()
@@ -151,16 +154,19 @@ impl RemovalFence {
         self.superseded_by().is_some()
     }
 
-    /// Waits until the fence is up, or until it is down. A fence that is up stays up.
+    /// Waits until the node is fenced if `is_up` is true, or unfenced if it is false. A running node never leaves the
+    /// fenced state.
     pub async fn until(&self, is_up: bool) {
         let mut changes = self.superseded_by.subscribe();
-        // `self` owns the sender.
+        // The channel can't close, because `self` owns its sender.
         let _never_closed = changes.wait_for(|by| by.is_some() == is_up).await.is_ok();
     }
 
-    /// Follows the configuration, and repeats a failed write of the fence, until the driver stops.
+    /// Keeps the fence's copy of the membership up to date, and retries a failed write of the fence file, until the
+    /// driver stops.
     pub async fn maintain(&self, mut memberships: watch::Receiver<ActiveMembership>) {
-        // The reporter may be down by the time that the disk works again.
+        // Retry the write on a timer rather than at the next removal report: the reporting voter may be down by the
+        // time the disk works again.
         let mut retries = pin!(async {
             self.until(true).await;
             while self.is_only_in_memory() {
@@ -195,7 +201,8 @@ impl RemovalFence {
         state.undone.iter().any(|node| !state.active_membership.is_removed(*node))
     }
 
-    /// A recovered node refuses this one, so a voter that is connected runs on a disk without the recovery.
+    /// Stops ignoring removal reports from voters that are connected again. A voter that still had its forced recovery
+    /// would refuse this node, so a connected one runs on a disk without that recovery.
     fn forget_returned_voters(&self) {
         let undone = self.undone_recoveries();
         let left = &undone - &self.reachable();
@@ -230,7 +237,7 @@ impl RemovalFence {
         peers.iter().filter(|peer| peer.connected.is_some()).map(|peer| peer.node).chain([self.own]).collect()
     }
 
-    /// Raises the fence. Returns whether it was down before.
+    /// Fences this node because voter `by` reported its removal. Returns true if it wasn't fenced before.
     fn raise(&self, by: NodeId) -> bool {
         self.superseded_by.send_if_modified(|known| {
             let was_down = known.is_none();
@@ -239,7 +246,7 @@ impl RemovalFence {
         })
     }
 
-    /// Writes a fence that is up and not yet stored.
+    /// Writes the fence file, if this node is fenced and the file hasn't been written yet.
     fn store(&self) {
         let mut unwritten = self.unwritten.lock();
         let (Some(by), Some(file)) = (self.superseded_by(), unwritten.as_mut()) else { return };

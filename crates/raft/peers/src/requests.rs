@@ -1,7 +1,7 @@
 //! Requests to the leader: forwarded commands, read indexes, membership changes.
 //!
-//! A forward is sent once, names the leader's term, and is refused in any other. Every ticket carries the node's
-//! incarnation and boot nonce, so a response to an earlier process finds no caller.
+//! A forwarded batch is sent once, with the leader's term, and is refused in any other term. Every request id includes
+//! the node's incarnation and boot nonce, so a response to an earlier process finds no caller.
 
 use core::fmt;
 use core::pin::pin;
@@ -46,14 +46,15 @@ pub(crate) struct SharedPeerRequests<SM: StateMachine, G: AppendGate> {
     pub(crate) memberships: watch::Receiver<ActiveMembership>,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) rollback_guard: Arc<RollbackGuard>,
-    /// Pending forwards, by their counter and the node asked.
+    /// Forwarded batches that await a response, keyed by request counter and by the node that they were sent to.
     pub(crate) forwards: PendingRequests<(u64, NodeId), ForwardResult>,
     pub(crate) read_indexes: PendingRequests<(u64, NodeId), ReadIndexResult>,
     pub(crate) changes: PendingRequests<(u64, NodeId), ChangeMembersResult>,
     pub(crate) voter_changes: PendingRequests<(u64, NodeId), Option<MembershipChangeRefusal>>,
-    /// Limits the read indexes and membership changes being served for peers.
+    /// Limits how many read index and membership change requests from peers are served concurrently.
     pub(crate) serving: Arc<Semaphore>,
-    /// Limits the forwards being served. They wait for the state machine, and must not starve the other requests.
+    /// Limits how many batches forwarded by peers are served concurrently. They have their own limit because they wait
+    /// for the state machine, and must not starve the other requests.
     pub(crate) serving_forwards: Arc<Semaphore>,
     pub(crate) request_timeout: Duration,
     counter: AtomicU64,
@@ -63,9 +64,9 @@ pub(crate) struct SharedPeerRequests<SM: StateMachine, G: AppendGate> {
 }
 
 impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
-    /// Creates a requester that sends over the guard's transport.
+    /// Creates the request handler, which sends over the transport of `rollback_guard`.
     ///
-    /// A forward waits for `request_timeout` at most.
+    /// A forwarded batch waits at most `request_timeout` for its response.
     #[must_use]
     pub fn new(driver: DriverHandle<SM, G>, rollback_guard: Arc<RollbackGuard>, request_timeout: Duration) -> Self {
         let shared = SharedPeerRequests {
@@ -95,7 +96,8 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         &self.shared.driver
     }
 
-    /// While this fence is up, no request is sent to the leader, and none is confirmed to another node.
+    /// The removal fence. While this node is fenced, it sends no request to the leader, and confirms no request of
+    /// another node.
     #[must_use]
     pub fn removal_fence(&self) -> &Arc<RemovalFence> {
         &self.shared.rollback_guard.fence
@@ -113,13 +115,13 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         serving_forwards.close();
     }
 
-    /// Whether this node issued the ticket since its last start.
+    /// Whether this node issued the request id `ticket` since its last start.
     pub(crate) fn asked(&self, ticket: RemoteRequestId) -> bool {
         let Peer { incarnation, boot, .. } = self.shared.own;
         ticket.incarnation == incarnation && ticket.boot == boot
     }
 
-    /// Sends a batch to the `leader` of `term`, once, and returns the response.
+    /// Forwards a batch of commands to the `leader` of `term`, once, and returns the response.
     ///
     /// `permit` is dropped when the batch should no longer hold up other batches.
     ///
@@ -166,8 +168,8 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
 
     /// Waits for a `response` from `peer`, or returns `None` after `time`.
     ///
-    /// The time restarts whenever a large frame progresses on a slow link to or from the peer, since the request or the
-    /// response may be queued behind it. The total wait is limited to `time` plus the request timeout.
+    /// The timeout restarts whenever a large frame progresses on a slow link to or from the peer, since the request or
+    /// the response may be queued behind it. The total wait is limited to `time` plus the request timeout.
     pub async fn response_within<T>(
         &self,
         peer: NodeId,
@@ -182,7 +184,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         }
     }
 
-    /// Gets a new read index, here or at the leader.
+    /// Obtains a fresh read index: from the local driver if this node leads, otherwise from the leader.
     ///
     /// # Errors
     /// See [`ReadIndexFailure`].
@@ -216,14 +218,16 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         }
     }
 
-    /// How long a leader may take to respond with a read index. It asks the others first, which may be further away.
+    /// How long a leader may take to respond with a read index. The leader first confirms its leadership with the other
+    /// voters, which may be further away than this node.
     fn read_index_time_max(&self) -> Duration {
         READ_INDEX_TIMEOUT + 4 * self.longest_round_trip()
     }
 
-    /// How long to wait for the leader if the transport measures no round trip; otherwise zero.
+    /// The timeout for a request to the leader if the transport doesn't measure round-trip times; otherwise zero.
     ///
-    /// It follows the leader's response times, and doubles with each timeout, since a late response isn't measured.
+    /// It is derived from the leader's recent response times, and doubles with each timeout, since a late response
+    /// isn't measured.
     fn unmeasured_timeout(&self) -> Duration {
         let shared = &self.shared;
         if !self.longest_round_trip().is_zero() {
@@ -233,9 +237,10 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         shared.response_time.timeout().max(READ_INDEX_TIMEOUT.saturating_mul(factor)).min(shared.request_timeout)
     }
 
-    /// A timeout for work that takes `base` between nearby members, and needs up to `round_trips` between them.
+    /// Returns a timeout for an operation that takes `base` on a local network, plus up to `round_trips` round trips
+    /// between members.
     ///
-    /// Distance doesn't extend it beyond the request timeout.
+    /// Network latency never extends it beyond the request timeout.
     #[must_use]
     pub fn adaptive_timeout(&self, base: Duration, round_trips: u32) -> Duration {
         let measured = Some(self.longest_round_trip()).filter(|time| !time.is_zero());
@@ -256,7 +261,8 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         path.map_or(Duration::ZERO, |path| path.round_trip)
     }
 
-    /// The leader's response to a membership change; `None` if no leader could be asked. Tries once.
+    /// Sends a membership change to the leader once, and returns its response; `None` if no leader could be asked or
+    /// none responded.
     pub(crate) async fn ask_for_change(&self, change: &MembershipChange) -> Option<ChangeMembersResult> {
         let shared = &self.shared;
         let RoleStatus { role, leader, .. } = *shared.driver.roles().borrow();
@@ -274,10 +280,10 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         self.response_within(leader, time, permit.response()).await.flatten()
     }
 
-    /// Asks `leader` for a read index, and returns its response, whether or not it leads; `None` if the node can't be
-    /// asked.
+    /// Asks the node `leader` for a read index, and returns its response, which may say that it no longer leads.
+    /// Returns `None` if the request can't be sent.
     async fn ask_for_read_index(&self, leader: NodeId) -> Option<ReadIndexResult> {
-        // The leader would count this fenced node's request towards its quorum.
+        // A fenced node must not send the request: the leader would count it as a confirmation towards its quorum.
         if self.removal_fence().is_up() {
             return None;
         }
@@ -285,8 +291,9 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         let ticket = self.ticket();
         let mut permit = shared.read_indexes.wait((ticket.counter, leader));
         let question = ReadIndex { group: shared.group, ticket };
-        // Only a node that would respond to the leader's heartbeat may state its term. A stopped driver responds to
-        // none. The rollback guard has passed already, or this node would know no leader.
+        // Attach this node's term only if its driver is running: the leader treats the term like a heartbeat response,
+        // which a stopped driver wouldn't send. The rollback check needn't be repeated, since this node would know no
+        // leader if it hadn't passed.
         let is_running = pin!(shared.driver.stopped()).poll(&mut Context::from_waker(Waker::noop())).is_pending();
         let frame = if is_running {
             let term = shared.driver.roles().borrow().term;
@@ -317,17 +324,17 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
     /// Waits until another leader has replaced the leader of the term `asked`, and the old leader no longer responds.
     ///
     /// A leader that was merely deposed learns the outcome of its entries, sooner or later, and reports it. So the
-    /// batch waits as long as the old leader responds to any request, but gives up its `permit` to batches for the new
-    /// leader. A dead leader doesn't respond, and its connection closes only seconds later.
+    /// batch waits as long as the old leader responds to any request, but releases its `permit`, so that batches for
+    /// the new leader can proceed. A dead leader doesn't respond, and its connection closes only seconds later.
     async fn silenced(&self, leader: NodeId, asked: Term, permit: impl Send) {
         self.superseded(asked).await;
         drop(permit);
-        // Any response is a sign of life.
+        // Probe the old leader with read index requests. Any response, even a refusal, shows that it is alive.
         let time_max = self.read_index_time_max();
         let measured = self.shared.response_time.timeout().max(2 * self.round_trip(leader));
         let mut time_limit = measured.clamp(SILENCE_MAX, time_max);
         while let Ok(Some(_)) = timeout(time_limit, self.ask_for_read_index(leader)).await {
-            // The old leader survived the election, so further responses get more time.
+            // The old leader has responded since the election, so allow the full timeout for its further responses.
             time_limit = time_max;
             sleep(SIGN_OF_LIFE_PAUSE).await;
         }
@@ -408,12 +415,12 @@ pub(crate) async fn begin_change<SM: StateMachine, G: AppendGate>(
     }
 }
 
-/// The outcome of a forward from or to a fenced node.
+/// The result of forwarding a batch when either the sender or the receiver is fenced: the batch wasn't proposed.
 pub(crate) const FENCED: ForwardResult =
     ForwardResult::NotProposed { reason: ProposalRejection::NotLeader, leader: None };
 
 /// How long a deposed leader may be silent before it counts as dead; longer where responses are measured to take
-/// longer. After a leader was killed, callers without a session wait for the election and for this time. A live leader
+/// longer. After a leader was killed, callers without a session wait for the election plus this time. A live leader
 /// responds at once, unless it is stopped or starved.
 const SILENCE_MAX: Duration = Duration::from_millis(200);
 
@@ -426,5 +433,6 @@ pub(crate) const READ_INDEX_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a leader may take to say whether it has started a membership change, not counting network latency.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Peers' forwards that are served at once, and likewise their other requests; more are refused as overloaded.
+/// The maximum number of forwarded batches from peers that are served concurrently, and separately the maximum for
+/// their other requests. Further requests are refused as overloaded.
 const SERVING_MAX: usize = 4_096;

@@ -13,12 +13,13 @@ impl ResponseTimeEstimate {
     /// Records that a response took `time`.
     pub(crate) fn observe(&self, time: Duration) {
         let seen = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
-        // A concurrent change is counted by the retry.
+        // If another thread changes the estimate concurrently, `try_update` retries with the new value, so no sample is
+        // lost.
         let faded = |micros: u64| micros - micros.div_ceil(FADING);
         let _ = self.micros.try_update(Ordering::Relaxed, Ordering::Relaxed, |micros| Some(seen.max(faded(micros))));
     }
 
-    /// The time after which a response is late.
+    /// A timeout for responses: twice the estimated response time.
     pub(crate) fn timeout(&self) -> Duration {
         2 * Duration::from_micros(self.micros.load(Ordering::Relaxed))
     }

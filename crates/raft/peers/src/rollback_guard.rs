@@ -1,4 +1,5 @@
-//! Exchanges high-water marks between two nodes, before any consensus message.
+//! Exchanges high-water marks (the latest term, vote and log index seen from a node) with each peer, before any
+//! consensus message.
 //!
 //! The [check](blockraft_driver::rollback_check) decides whether a node was rolled back, and the
 //! [marks](blockraft_driver::high_water) record each peer's progress. This module sends the requests and responses, and
@@ -29,14 +30,16 @@ use crate::forwarded_bodies::ForwardedBodies;
 use crate::parts::{MessagePartKind, MultipartMessageTransfers, PART_BYTES};
 use crate::removal_fence::RemovalFence;
 
-/// Asks other members for their marks of this node, and responds to their requests.
+/// Detects a rollback of this node's disk by asking the other members for the latest term, vote and log index that they
+/// have seen from it (its high-water mark). Also responds to their requests.
 #[derive(Debug)]
 pub struct RollbackGuard {
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) own: Peer,
     pub(crate) group: GroupId,
     pub(crate) parts: MultipartMessageTransfers,
-    /// `None` sends every entry with its body.
+    /// Tracks forwarded batches, so that their bodies needn't be sent back to the forwarding member. If `None`, every
+    /// entry is sent with its body.
     pub(crate) forwarded: Option<Arc<ForwardedBodies>>,
     pub(crate) fence: Arc<RemovalFence>,
     check: Mutex<RollbackCheck>,
@@ -45,7 +48,8 @@ pub struct RollbackGuard {
 }
 
 impl RollbackGuard {
-    /// The guard of a node that starts with `log`, and with the `marks` of its last run.
+    /// Creates the guard for a node that starts with `log`. `marks` are the other members' high-water marks, as saved
+    /// by its last run.
     ///
     /// `active_membership` is the newest configuration in the log, or else the applied one.
     #[must_use]
@@ -65,19 +69,22 @@ impl RollbackGuard {
         Self { transport, own, group, parts, forwarded: None, fence, check, marks, starts: Arc::default() }
     }
 
-    /// Doesn't send a large forwarded batch back to its sender. All members of a group must make the same choice.
+    /// Makes the leader omit the body of a large forwarded batch when it replicates the entry to the member that
+    /// forwarded it. All members of a group must make the same choice.
     #[must_use]
     pub fn with_omitted_bodies(mut self) -> Self {
         self.forwarded = Some(Arc::default());
         self
     }
 
-    /// Asks all awaited members, for `timeout` at most, and then lets the node take part.
+    /// Asks the other members for their high-water marks of this node, waits at most `timeout` for the responses, and
+    /// then lets the node take part in consensus.
     ///
-    /// Returns the peers connected by then: their connections are not reported again.
+    /// Returns the peers that are connected by then. This call has consumed their connection events, so the caller
+    /// won't receive them.
     ///
     /// # Errors
-    /// This node must not take part.
+    /// A response shows that this node's data was rolled back, so it must not take part in consensus.
     pub async fn ask_all(&self, timeout: Duration) -> Result<BTreeSet<NodeId>, RolledBack> {
         let mut connected = BTreeSet::new();
         let deadline = Instant::now() + timeout;
@@ -120,13 +127,14 @@ impl RollbackGuard {
         Ok(())
     }
 
-    /// Asks `peer` for its mark of this node. Without a connection the request is dropped; connecting repeats it.
+    /// Asks `peer` for its high-water mark of this node. Without a connection the request is dropped; connecting
+    /// repeats it.
     fn ask(&self, peer: NodeId) {
         self.send(peer, &NodeMessage::Recall(HighWaterQuery { group: self.group, ticket: self.ticket() }));
     }
 
-    /// Whether consensus messages may pass between this node and `peer`: it has responded, and this node isn't fenced.
-    /// Asks the peer if its response is missing.
+    /// Whether consensus messages may pass between this node and `peer`: the peer has responded to the rollback check,
+    /// and this node isn't fenced. Repeats the request if the peer's response is still missing.
     pub(crate) fn may_talk(&self, peer: NodeId) -> bool {
         let has_responded = self.check().has_responded(peer);
         if !has_responded {
@@ -135,10 +143,10 @@ impl RollbackGuard {
         has_responded && !self.fence.is_up()
     }
 
-    /// Handles a response, and ignores responses to other requests.
+    /// Handles a peer's response to this process's high-water mark request. Ignores responses to other requests.
     ///
     /// # Errors
-    /// This node must no longer take part.
+    /// The response shows that this node's data was rolled back, so it must no longer take part in consensus.
     pub(crate) fn on_response(&self, by: Peer, reply: HighWaterReply) -> Result<(), RolledBack> {
         if reply.group != self.group || reply.ticket != self.ticket() {
             return Ok(());
@@ -147,7 +155,7 @@ impl RollbackGuard {
         self.check().respond(by.node, HighWaterMark { term, voted_for, index })
     }
 
-    /// Sends a node its high-water mark.
+    /// Responds to a peer's request with the high-water mark that this node has recorded for that peer.
     pub(crate) fn serve(&self, from: Peer, ticket: RemoteRequestId) {
         let HighWaterMark { term, voted_for, index } = self.marks.lock().recall(from);
         self.starts.asked(from);
@@ -177,7 +185,7 @@ impl RollbackGuard {
         self.marks.lock().clone()
     }
 
-    /// The processes of the other members that took part in consensus.
+    /// The detector of cloned members, which records the processes of other members that have taken part in consensus.
     #[must_use]
     pub fn starts(&self) -> Arc<ClonedMemberDetector> {
         Arc::clone(&self.starts)
@@ -198,13 +206,13 @@ impl RollbackGuard {
     }
 
     const fn ticket(&self) -> RemoteRequestId {
-        // Zero is unique to this request: the counters of all others begin at one.
+        // Counter zero is reserved for the high-water mark request: all other requests count from one.
         RemoteRequestId { incarnation: self.own.incarnation, boot: self.own.boot, counter: 0 }
     }
 }
 
-/// Whether `message` asks for a pre-vote or responds to such a request. Neither promises anything, and an old copy of a
-/// data directory sends both while the response of the only peer that remembers more is late.
+/// Whether `message` is a pre-vote request or its response. Neither makes a durable promise, and a node that runs on an
+/// old copy of its data directory may send both while it still awaits the only peer that could reveal the rollback.
 const fn is_pre_vote(message: &Message) -> bool {
     matches!(
         message,
@@ -221,7 +229,7 @@ pub struct RollbackGuardedOutbox {
 }
 
 impl RollbackGuardedOutbox {
-    /// An outbox over the guard's transport.
+    /// Creates an outbox that sends over the transport of `rollback_guard`.
     #[must_use]
     pub fn new(rollback_guard: Arc<RollbackGuard>) -> Self {
         Self { outbox: TransportOutbox::new(Arc::clone(&rollback_guard.transport)), rollback_guard }
@@ -237,7 +245,8 @@ impl Outbox for RollbackGuardedOutbox {
         if let Some(forwarded) = &self.rollback_guard.forwarded {
             forwarded.omit(to, &mut whole);
         }
-        // Only appends have bodies. The inner outbox shortens an append that fits no frame.
+        // Send a message with large bodies, which is always an append, in parts. If it is too large to encode as one
+        // frame, fall through to the inner outbox, which shortens it.
         if PART_BYTES < whole.bodies.iter().map(Bytes::len).sum()
             && let Ok(frame) = raft::encode_frame(core::slice::from_ref(&whole))
         {
@@ -252,7 +261,7 @@ impl Outbox for RollbackGuardedOutbox {
     }
 }
 
-/// How often a request for a mark is repeated, since messages may be lost.
+/// The interval at which a high-water mark request is repeated until it gets a response, since messages may be lost.
 const QUESTION_INTERVAL: Duration = Duration::from_millis(50);
 
 #[cfg(test)]

@@ -23,7 +23,7 @@ use crate::requests::{FENCED, PeerRequests, READ_INDEX_TIMEOUT, begin_change, se
 pub enum IncomingPeerWork {
     /// Responds to a request. Run the future concurrently with reading further messages.
     Serve(Pin<Box<dyn Future<Output = ()> + Send>>),
-    /// Commands to propose.
+    /// A batch of commands that a peer has forwarded, for the caller to propose.
     Forward(Forwarded),
     /// A frame of the kind [`Exchange`](blockraft_types::frames::FrameKind::Exchange).
     Other {
@@ -44,12 +44,13 @@ impl fmt::Debug for IncomingPeerWork {
     }
 }
 
-/// A batch from another node, which counts against the limit of forwards until it is responded to or dropped.
+/// A batch of commands that another node has forwarded. It counts against the limit of concurrently served batches
+/// until it is responded to or dropped.
 #[derive(Debug)]
 pub struct Forwarded {
     /// The only term in which the batch may be proposed.
     pub term: Term,
-    /// The body of the entry.
+    /// The encoded commands, which become the body of the log entry.
     pub commands: Bytes,
     from: NodeId,
     group: GroupId,
@@ -63,7 +64,8 @@ pub struct Forwarded {
 impl Forwarded {
     /// Sends the response, which may be lost. A node that was fenced meanwhile doesn't confirm a commit.
     pub fn respond(self, result: ForwardResult) {
-        // The sender holds the batch only until the response arrives.
+        // Stop omitting this batch's body from appends to the forwarding node: that node keeps its copy only until the
+        // response arrives.
         drop(self.received);
         let is_withheld = matches!(result, ForwardResult::Committed { .. }) && self.fence.is_up();
         let result = if is_withheld { ForwardResult::Unknown } else { result };
@@ -106,7 +108,8 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
             let mut confirmation = pin!(requests.driver().read_index_for(following));
             let mut confirmed = requests.response_within(from, READ_INDEX_TIMEOUT, &mut confirmation).await;
             if confirmed.is_none() {
-                // The quorum may be far away, and the read may have to wait for an earlier round of heartbeats.
+                // Wait longer before giving up: the other voters may be far away, and the read may be queued behind an
+                // earlier round of heartbeats.
                 let round_trip = requests.longest_round_trip();
                 let time = if round_trip.is_zero() { requests.shared.request_timeout } else { 3 * round_trip };
                 confirmed = timeout(time, confirmation).await.ok();
@@ -141,7 +144,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         })))
     }
 
-    /// Takes a permit for a request, or sends the `refusal`.
+    /// Acquires a permit to serve a request. If none is free, sends `refusal` to the requester and returns `None`.
     fn admit(&self, permits: &Arc<Semaphore>, from: NodeId, refusal: &NodeMessage) -> Option<OwnedSemaphorePermit> {
         let permit = Arc::clone(permits).try_acquire_owned().ok();
         if permit.is_none() {

@@ -1,7 +1,8 @@
 //! Promotes learners and demotes voters, at any member.
 //!
-//! These changes can undo each other, so they aren't simply repeated. A request names the configuration that it is based
-//! on, and the leader refuses it in any other. The caller learns the outcome from its own log.
+//! These changes can undo each other, so they aren't simply repeated. A request includes the log index of the
+//! configuration that it is based on, and the leader refuses it if the configuration has changed since. The caller
+//! learns the outcome from its own log.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -22,15 +23,15 @@ use crate::requests::PeerRequests;
 pub enum RequestedVoters {
     /// Exactly these members vote, unless another call changes the voters first.
     Exactly(BTreeSet<NodeId>),
-    /// This member votes, and the others stay as they are.
+    /// Makes the given member a voter, and leaves the other members unchanged.
     Promote(NodeId),
-    /// This member is a learner, and the others stay as they are.
+    /// Makes the given member a learner, and leaves the other members unchanged.
     Demote(NodeId),
 }
 
 impl RequestedVoters {
-    /// The voters of the configuration that should follow `current`. They must be members, which limits the size of a
-    /// request.
+    /// Computes the voters that result from applying this request to `current`. Fails for an id that isn't a member,
+    /// which also limits the size of the request to the leader.
     fn voters(&self, current: &Membership) -> Result<BTreeSet<NodeId>, MemberChangeError> {
         let member = |node: NodeId| match current.incarnation(node) {
             Some(_) => Ok(node),
@@ -61,12 +62,12 @@ pub enum VoterChangeError {
         /// The present voters.
         voters: BTreeSet<NodeId>,
     },
-    /// The change may have begun, but the configuration that followed doesn't meet the goal.
+    /// The change may have begun, but the configuration that followed doesn't have the requested voters.
     #[error("the change was reverted, or overtaken by another one: check the members, and repeat the call")]
     Overtaken,
 }
 
-/// Carries a voter change to the leader, in a message of the caller's own format.
+/// Sends a voter change to the leader, in a message of the caller's own format.
 ///
 /// The leader passes the request to [`PeerRequests::serve_voters`], and the response returns through
 /// [`PeerRequests::take_voters_response`].
@@ -74,13 +75,13 @@ pub trait VoterChangeForwarder {
     /// Whether `node` is up. A change waits for a lagging learner as long as the learner is up.
     fn is_up(&self, node: NodeId) -> bool;
 
-    /// Sends the request, or drops it.
+    /// Sends a voter change request to `leader`. Delivery is best effort.
     fn send(&self, leader: NodeId, token: u64, voters: BTreeSet<NodeId>, based_on: LogIndex);
 }
 
 impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
-    /// Returns once a committed configuration meets `goal`. This member's commit index must have reached a fresh read
-    /// index.
+    /// Changes the voters, and returns once a committed configuration satisfies `goal`. Before the call, this member's
+    /// commit index must have reached a fresh read index, so that its membership is current.
     ///
     /// # Errors
     /// See [`VoterChangeError`].
@@ -94,7 +95,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         let first = memberships.borrow().membership.clone();
         let first_voters = if first.is_joint() { first.outgoing } else { first.voters };
         let mut deadline = Instant::now() + within;
-        // The configuration from which the leader may have begun the change.
+        // The log index of the configuration on which a request was based that the leader may have accepted.
         let mut begun_from = None;
         loop {
             let ActiveMembership { membership, index, membership_status } = memberships.borrow_and_update().clone();
@@ -107,7 +108,8 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
                 if matches!(goal, RequestedVoters::Exactly(_)) && membership.voters != first_voters {
                     return Err(VoterChangeError::Conflict { voters: membership.voters.into_keys().collect() });
                 }
-                // Another request could undo a change that followed this one.
+                // The configuration has changed since our request may have been accepted. Don't repeat the request: it
+                // could undo a later change by another caller.
                 if begun_from.is_some_and(|from| from != index) {
                     return Err(VoterChangeError::Overtaken);
                 }
@@ -134,9 +136,9 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         }
     }
 
-    /// The work of responding to a peer's request; `None` if too many requests are pending.
+    /// Returns a future that serves a peer's voter change request, or `None` if too many requests are pending.
     ///
-    /// `respond` gets the reason why this member refused, if it did.
+    /// `respond` is called with the reason why this member refused the change, or with `None` if it accepted it.
     pub fn serve_voters<F: FnOnce(Option<MembershipChangeRefusal>) + Send>(
         &self,
         voters: BTreeSet<NodeId>,
@@ -182,7 +184,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         response.flatten().map_or(VoterChangeAttemptOutcome::MaybeBegun, VoterChangeAttemptOutcome::Refused)
     }
 
-    /// The response of this member's driver, unless it has stopped.
+    /// Asks this member's driver to begin the voter change, and returns its response; `None` if the driver has stopped.
     async fn begin_voter_change(&self, voters: BTreeSet<NodeId>, based_on: LogIndex) -> Option<VoterChangeResponse> {
         match self.driver().set_voters(voters, based_on).await {
             Ok(_) => Some(None),
@@ -192,7 +194,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
     }
 }
 
-/// Why the leader refused, if it did.
+/// The leader's response to a voter change: the reason for a refusal, or `None` if it accepted the change.
 type VoterChangeResponse = Option<MembershipChangeRefusal>;
 
 enum VoterChangeAttemptOutcome {

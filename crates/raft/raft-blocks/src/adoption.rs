@@ -1,8 +1,8 @@
 //! Adds blocks that are already in this member's store to the replicated block list.
 //!
-//! A listed block that its only holder can't send would keep all members incomplete, and deleting it would erase its file. So
-//! each new block is read before it is listed. A file whose block was deleted is left alone, and a delete that comes between
-//! that check and the log entry makes the adoption [void](crate::recent_deletes).
+//! A listed block that the only member with a copy can't send would keep all members incomplete, and deleting it would
+//! erase its file. So each new block is read before it is listed. A file whose block was deleted is left alone, and a
+//! delete that comes between that check and the log entry makes the adoption [void](crate::recent_deletes).
 //!
 //! A store that is keyed by multihash lists its files under raw CIDs, whatever their codec. Such a file is adopted by its multihash,
 //! so that every CID finds it.
@@ -50,7 +50,7 @@ pub(crate) async fn adopt<A: BlockApp>(
 /// A running call of `adopt`, until it has added its blocks to the list.
 struct BlockAdoptionGuard<'a, A: BlockApp> {
     node: &'a RaftNode<A>,
-    /// Weak, so that a call that nobody polls doesn't keep the store of a stopped member open.
+    /// Weak, so that an `adopt` future that is no longer polled doesn't keep the store of a stopped member open.
     replica: Weak<BlockStoreReplica<CidBackend<A::Store>>>,
     adoptions: Arc<AtomicUsize>,
     skipped: &'a SkippedBlocks,
@@ -60,15 +60,17 @@ struct BlockAdoptionGuard<'a, A: BlockApp> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum BlockListStatus {
     New,
-    /// `BlockNode` holds it already, or it was deleted.
+    /// No adoption is needed: the block was already put or adopted through `BlockNode`, or it was deleted.
     Settled,
-    /// It is settled under another CID, which counts if the store has one file for both.
+    /// Another CID with the same multihash is already listed or deleted. The block needs no adoption if the store keeps
+    /// one file for both CIDs.
     Aliased,
-    /// `BlockNode` holds this raw CID. That settles it, unless other CIDs should find the file too.
+    /// This raw CID was already put or adopted through `BlockNode`. It needs another adoption only if the store is
+    /// keyed by multihash, so that other CIDs find the file too.
     HeldAsRaw,
 }
 
-/// Which CIDs find an adopted block.
+/// Whether an adopted block can be read only by its exact CID, or by every CID with the same multihash.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum AdoptionScope {
     Cid,
@@ -86,7 +88,8 @@ impl<'a, A: BlockApp> BlockAdoptionGuard<'a, A> {
         Ok(Self { node, replica, adoptions, skipped })
     }
 
-    /// The result must not be kept across an `await`.
+    /// Upgrades the weak reference to the replica. Don't keep the result across an `await`, or the future would keep a
+    /// stopped member's store open.
     fn replica(&self) -> io::Result<Arc<BlockStoreReplica<CidBackend<A::Store>>>> {
         self.replica.upgrade().ok_or_else(stopped)
     }
@@ -99,8 +102,8 @@ impl<'a, A: BlockApp> BlockAdoptionGuard<'a, A> {
         result.await
     }
 
-    /// Returns the number of new blocks. `delete_untracked` is refused until a call has completed without skipping any
-    /// block.
+    /// Adds all blocks of `listing` to the replicated list, and returns how many were new. `delete_untracked` is
+    /// refused until one such call has completed without skipping any block.
     async fn list_all(self, listing: impl Iterator<Item = io::Result<Cid>> + Send) -> Result<usize, BlockError> {
         let mut listing = listing.peekable();
         let mut added = 0;
@@ -120,15 +123,18 @@ impl<'a, A: BlockApp> BlockAdoptionGuard<'a, A> {
         Ok(added)
     }
 
-    /// Makes the group record its deletes, and returns the mark: the number of the next delete.
+    /// Makes the group start recording its recent deletes, and returns the delete mark from before this call: the
+    /// sequence number of the next delete.
     async fn start_mark(&self) -> Result<u64, Error> {
         let earlier = self.node.read(|app| mark(app.cid_blocks())).await?;
-        // No adoption with the mark 0 takes effect.
+        // Append a dummy adoption: it starts the recording of deletes, but adds no block, because mark 0 always voids
+        // an adoption.
         append(self.node, vec![CidCommand::adopt(Cid::default(), Some(0))]).await?;
         Ok(earlier)
     }
 
-    /// Lists one entry's blocks, and repeats that for those whose adoption was void.
+    /// Adopts one log entry's worth of blocks, retrying those whose adoption a concurrent delete has voided. Returns
+    /// the number of added blocks.
     async fn list(&self, cids: Vec<Cid>, start: u64) -> Result<usize, BlockError> {
         let (_, new) = self.unsettled(cids, start).await?;
         let check = |(cid, list_status)| async move {
@@ -163,7 +169,8 @@ impl<'a, A: BlockApp> BlockAdoptionGuard<'a, A> {
         Err(io::Error::other("concurrent deletes keep interrupting the adoption: repeat it after they finish").into())
     }
 
-    /// The blocks that still have to be adopted, and the delete mark at which that was true.
+    /// Returns the sequence number of the group's next delete, and those of `cids` that still need adopting as of that
+    /// point.
     async fn unsettled(&self, cids: Vec<Cid>, start: u64) -> Result<(u64, Vec<(Cid, BlockListStatus)>), BlockError> {
         let select = move |app: &A| {
             let blocks = app.cid_blocks();
@@ -178,7 +185,7 @@ impl<'a, A: BlockApp> BlockAdoptionGuard<'a, A> {
     /// Fails if the members couldn't verify or fetch the block.
     async fn check_block(&self, cid: Cid) -> io::Result<Cid> {
         check_hash_function::<A::Store>(&cid).map_err(|error| invalid(format!("block {cid}: {error}")))?;
-        // A store may block instead of yielding.
+        // Yield to other tasks first, since the store's read may block the thread without ever yielding.
         yield_now().await;
         let read = self.replica()?.read_until_closed(move |replica| async move {
             let bytes = replica.store.read(&cid).await.map_err(|error| about(&cid, &error))?;
@@ -194,7 +201,8 @@ impl<'a, A: BlockApp> BlockAdoptionGuard<'a, A> {
         Ok(cid)
     }
 
-    /// Keeps the blocks that have a file of their own in the store, and reports those that have none.
+    /// Returns those of `blocks` that have their own file in the store, and records the ones that the store lacks as
+    /// skipped.
     async fn present(&self, blocks: Vec<(Cid, BlockListStatus)>) -> io::Result<Vec<(Cid, AdoptionScope)>> {
         let check = move |replica: &BlockStoreReplica<CidBackend<A::Store>>| {
             let found: Vec<_> = replica.wait(replica.store.has_each(blocks.iter().map(|(cid, _)| *cid)).collect());
@@ -225,8 +233,8 @@ fn mark<S: CidStore>(blocks: &CidBlocks<S>) -> u64 {
     blocks.0.tracker.read().list().rules().recent_deletes.as_ref().map_or(0, RecentDeletes::mark)
 }
 
-/// Members of release 0.7.0 can't decode an adoption by multihash, and with any other kind of adoption, only the raw
-/// CID would find the block.
+/// Fails if a member may still run release 0.7.0, which can't decode an adoption by multihash. There is no fallback:
+/// with any other kind of adoption, only the raw CID would find the block.
 pub(crate) fn check_multihash_support(rules: &ListRules) -> io::Result<()> {
     let text = "this store doesn't record codecs, and a member may still run release 0.7.0: upgrade and start all members, and \
                 repeat the call; or call `ignore_codecs` first";
@@ -242,7 +250,8 @@ fn list_status<S: CidStore>(blocks: &CidBlocks<S>, cid: &Cid, start: u64) -> io:
     let list = tracker.list();
     let rules = list.rules();
     let related = list.related(&key)?;
-    // A store that is keyed by multihash lists all its files under raw CIDs. Any other CID is a name that the caller wants.
+    // A store that is keyed by multihash lists all its files under raw CIDs, so a raw CID may stand for any codec. A
+    // CID with another codec is one that the caller explicitly wants to adopt.
     let is_raw = cid.codec() == RAW;
     let is_deleted = !list.has(&key)? && list.rows.contains(KeySet::Deleted, &key)?;
     let is_overtaken = rules.recent_deletes.as_ref().is_some_and(|deletes| deletes.has_since(start, &key));
@@ -260,7 +269,8 @@ fn list_status<S: CidStore>(blocks: &CidBlocks<S>, cid: &Cid, start: u64) -> io:
     Ok(if is_aliased { BlockListStatus::Aliased } else { BlockListStatus::New })
 }
 
-/// `None` for a block that is settled after all.
+/// Checks that the store has the block, and decides whether to adopt it by CID or by multihash. Returns `None` if it
+/// turns out to need no adoption.
 fn check_present<S: CidStore>(
     replica: &BlockStoreReplica<CidBackend<S>>,
     cid: Cid,
@@ -268,7 +278,8 @@ fn check_present<S: CidStore>(
     found: io::Result<bool>,
 ) -> io::Result<Option<(Cid, AdoptionScope)>> {
     if !found.map_err(|error| about(&cid, &error))? {
-        // The file of a deleted block may have been removed since it was listed.
+        // An absent file is no error if its block was deleted: the file may have been removed after the store's listing
+        // returned it.
         let tracker = replica.tracker.read();
         let deletes = tracker.list().rules().recent_deletes.as_ref();
         if list_status == BlockListStatus::HeldAsRaw || deletes.is_some_and(|deletes| deletes.has_since(0, &key(&cid)))
@@ -291,19 +302,19 @@ fn check_present<S: CidStore>(
     Ok(scope.map(|scope| (cid, scope)))
 }
 
-/// The number of blocks that no member has, once this member has all others. An error if a failure of its store
-/// prevents that.
+/// Checks whether this member has every block that any member has. If so, returns the number of lost blocks, which no
+/// member has. Returns an error if a store failure prevents completion, and `None` while it is still in progress.
 fn completion<S: CidStore>(blocks: &CidBlocks<S>) -> Option<io::Result<usize>> {
     let health = blocks.0.tracker.read().report().health;
     if health.is_complete() {
         return Some(Ok(health.lost as usize));
     }
-    // A repair may still overcome any other read error.
+    // Fail only if the read error is known to be unrepairable. Otherwise keep waiting, since a repair may still fix it.
     let is_stuck = blocks.0.tracker.read().is_unrepairable();
     read_error(blocks).filter(|_| is_stuck).map(Err)
 }
 
-/// The failed read that keeps this member incomplete, if there is one.
+/// The store's last read error, if it concerns a block that this member still lacks.
 fn read_error<S: CidStore>(blocks: &CidBlocks<S>) -> Option<io::Error> {
     let error = blocks.0.tracker.read().store_error().filter(|error| !is_refusal(error))?;
     let text = format!("this member can't read a replicated block, so fix its store and repeat the call: {error}");
@@ -323,5 +334,6 @@ const READS_MAX: usize = 2;
 
 const ATTEMPTS_MAX: usize = 100;
 
-/// The last codec that is reserved for private use.
+/// A codec that no real block is expected to have, used to probe whether a store ignores codecs. It is the last one
+/// reserved for private use.
 const UNUSED_CODEC: u64 = 0x3f_ffff;

@@ -16,8 +16,8 @@ use crate::key::Key;
 pub(crate) enum BlockEffect<Block> {
     Put(Block),
     Delete,
-    /// Lists a block that members find in their stores, or fetch. It is void if the block was deleted since the `mark` of the
-    /// [recent deletes](crate::recent_deletes).
+    /// Adds a block to the list without its bytes: members find it in their own stores, or fetch it. Has no effect if
+    /// the block is among the [recent deletes](crate::recent_deletes) from sequence number `mark` on.
     Adopt {
         mark: Option<u64>,
     },
@@ -25,12 +25,12 @@ pub(crate) enum BlockEffect<Block> {
     AdoptMultihash {
         mark: u64,
     },
-    /// Makes all CIDs with the same multihash name one block.
+    /// Makes the group treat all CIDs with the same multihash as one block.
     IgnoreCodecs,
 }
 
 /// The fetched blocks that the store had already, and then failed to read, by their index in the batch. Their copies
-/// may be intact or not, so they are neither deleted nor counted.
+/// may be intact or not, so they are neither deleted nor counted as repaired.
 pub(crate) type UnreadableBlocks = BTreeMap<usize, io::Error>;
 
 /// A user's store, with the types and formats of its API.
@@ -39,20 +39,23 @@ pub(crate) trait BlockStoreBackend: Send + Sync + 'static {
     type Block: Clone + Send + Sync + 'static;
     type Command: Clone + Serialize + DeserializeOwned + Send + 'static;
 
-    /// The first byte of a full snapshot. The other formats are counted from it.
+    /// The format number of a full snapshot. The numbers of the other snapshot formats are offsets from it.
     const SNAPSHOT_FORMAT: u8;
 
     fn parse(key: &Key) -> io::Result<Self::Id>;
     fn verify(id: Self::Id, bytes: Bytes) -> Option<Self::Block>;
     /// As [`verify`](Self::verify) for many blocks, but much faster than verifying them one by one.
     fn verify_many(blocks: Vec<(Self::Id, Bytes)>) -> Vec<Option<Self::Block>>;
-    /// Verifies the blocks of commands, unless making or decoding them did.
+    /// Verifies the hashes of the blocks in `commands`, except those already verified when the command was constructed
+    /// or decoded.
     fn verify_all(commands: &[Self::Command]) -> io::Result<()>;
-    /// The block of an encoded put, unverified. `None` for any other command.
+    /// Extracts the id and bytes of the block from an encoded put command, without verifying them. Returns `None` for
+    /// any other command.
     fn parse_put(command: &[u8]) -> Option<(Self::Id, &[u8])>;
-    /// Copies the block into its own allocation. `None` if its bytes have changed.
+    /// Copies the block into its own allocation. Returns `None` if the bytes are found to have changed since they were
+    /// verified.
     fn copy(block: Self::Block) -> Option<Self::Block>;
-    /// The block under another key with the same multihash.
+    /// Returns the same block identified by `key`, which must have the same multihash.
     fn with_key(block: Self::Block, key: &Key) -> io::Result<Self::Block>;
     fn bytes(block: &Self::Block) -> &Bytes;
     /// The command that puts `block`, which must have been read with [`get`](Self::get).
@@ -67,23 +70,27 @@ pub(crate) trait BlockStoreBackend: Send + Sync + 'static {
     fn check(&self, _command: &Self::Command) -> io::Result<()> {
         Ok(())
     }
-    /// Verifies the block. `None` without an intact copy.
+    /// Reads a block from the store and verifies it. Returns `None` if the store has no intact copy.
     fn get(&self, id: Self::Id) -> impl Future<Output = io::Result<Option<Self::Block>>> + Send;
     fn has_many(&self, ids: &[Self::Id]) -> impl Future<Output = io::Result<Vec<bool>>>;
-    /// Stores verified blocks that the log or a snapshot keeps until they are flushed, so any doubtful copy may be replaced.
+    /// Stores verified blocks that remain in the Raft log or a snapshot until the store is flushed. That makes it safe
+    /// to replace an existing copy that is damaged or unreadable.
     fn put_logged(&self, blocks: &[Self::Block]) -> impl Future<Output = io::Result<()>>;
-    /// Stores verified blocks from a peer. The store's copy may be this member's only one, so it is deleted only if it is wrong.
+    /// Stores verified blocks that were fetched from a peer. An existing copy in the store may be this member's only
+    /// one, so it is deleted only if its bytes are known to be wrong.
     fn put_fetched(&self, blocks: &[Self::Block]) -> impl Future<Output = io::Result<UnreadableBlocks>>;
     fn delete_many(&self, ids: &[Self::Id]) -> impl Future<Output = io::Result<()>>;
     fn flush(&self) -> impl Future<Output = io::Result<()>>;
     /// Whether the store has any block; `None` if it can't tell.
     fn has_any(&self) -> impl Future<Output = Option<bool>>;
-    /// The store's label. `None` if it has none, or doesn't support labels.
+    /// Reads the store's ownership label, which identifies the group and member that use it. `None` if it has none, or
+    /// doesn't support labels.
     fn owner(&self) -> impl Future<Output = io::Result<Option<String>>>;
     fn set_owner(&self, label: &str) -> impl Future<Output = io::Result<()>>;
 }
 
-/// The error has the kind [`io::ErrorKind::StorageFull`] if one of its causes is a lack of space.
+/// Converts a store's error into an I/O error, whose kind is [`io::ErrorKind::StorageFull`] if one of the causes is a
+/// lack of space.
 pub(crate) fn store_failed(error: &(dyn Error + 'static)) -> io::Error {
     let kind = if is_full(error) { io::ErrorKind::StorageFull } else { io::ErrorKind::Other };
     io::Error::new(kind, with_causes("the block store failed", error))
@@ -104,7 +111,7 @@ pub(crate) fn with_causes(what: &str, error: &dyn Error) -> String {
     causes.fold(format!("{what}: {error}"), |all, cause| format!("{all}: {cause}"))
 }
 
-/// Whether the store had no space.
+/// Whether `error` means that the store is out of space.
 pub(crate) fn is_refusal(error: &io::Error) -> bool {
     error.kind() == io::ErrorKind::StorageFull
 }
@@ -123,5 +130,5 @@ pub(crate) fn parse_all<B: BlockStoreBackend>(keys: &[Key]) -> io::Result<Vec<B:
     keys.iter().map(B::parse).collect()
 }
 
-/// The keys that are read from the list, or passed to the store, at once.
+/// The maximum number of keys that are read from the block list, or passed to the store, at once.
 pub(crate) const PAGE_KEYS: usize = LIST_LIMIT_MAX;

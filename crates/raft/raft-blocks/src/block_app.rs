@@ -1,4 +1,4 @@
-//! The applications whose members have the calls of [`BlockNode`](crate::BlockNode).
+//! An application whose `RaftNode` implements [`BlockNode`](crate::BlockNode).
 
 use blockraft_blocks::CidStore;
 use blockraft_raft::{App, Deduplicated};
@@ -15,7 +15,7 @@ pub trait BlockApp: App {
 
     fn cid_blocks(&self) -> &CidBlocks<Self::Store>;
     fn command(command: CidCommand<Self::Store>) -> Self::Command;
-    /// Whether the reply to such a command says that it has changed the list.
+    /// Whether the reply to a block command says that the command changed the block list.
     fn has_changed(reply: &Self::Reply) -> bool;
 }
 
@@ -51,7 +51,7 @@ impl<L: StateLogic, S: CidStore> BlockApp for BlocksWithState<L, S> {
     }
 }
 
-/// The calls use requests without ids, which are never refused.
+/// Block commands are submitted without request ids, so deduplication never refuses them.
 impl<A: BlockApp<Reply: Serialize + DeserializeOwned>> BlockApp for Deduplicated<A> {
     type Store = A::Store;
 

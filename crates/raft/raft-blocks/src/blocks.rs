@@ -38,7 +38,8 @@ impl Blocks {
         Self::shared(Arc::new(store))
     }
 
-    /// As [`new`](Self::new), for a caller that keeps a handle, for example to close the store after the shutdown.
+    /// As [`new`](Self::new), for a caller that keeps its own reference to the store, for example to close the store
+    /// after the shutdown.
     #[must_use]
     pub fn shared(store: Arc<dyn BlockStore>) -> Self {
         Self(DatabaseHandle(BlockStoreReplica::volatile(store)))
@@ -55,7 +56,7 @@ impl Blocks {
     /// As [`durable`](Self::durable), with the block list in `table`, like [`CidBlocks::on_disk`](crate::CidBlocks::on_disk).
     ///
     /// # Errors
-    /// The table failed, or holds other data.
+    /// The table failed, or contains data other than this block list.
     pub fn on_disk(store: Arc<dyn BlockStore>, table: impl Table) -> io::Result<Self> {
         Ok(Self(DatabaseHandle(BlockStoreReplica::open(store, Arc::new(table))?)))
     }

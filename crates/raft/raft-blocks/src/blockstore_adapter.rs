@@ -34,7 +34,7 @@ enum FlushFn<B> {
 }
 
 impl<B> BlockstoreAdapter<B> {
-    /// Wraps `store`. Its trait has no [`flush`](CidStore::flush), so you supply one, which may block.
+    /// Wraps `store`. The `Blockstore` trait has no [`flush`](CidStore::flush), so you supply one, which may block.
     ///
     /// Pass `|_| Ok(())` only for a store that is volatile or syncs every write, like `RedbBlockstore`. `SledBlockstore`
     /// needs [`with_flush`](Self::with_flush).

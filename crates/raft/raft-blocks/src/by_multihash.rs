@@ -30,7 +30,7 @@ pub struct ByMultihash {
 }
 
 impl ByMultihash {
-    /// Wraps `store`. Keep a handle if you have to close it after the shutdown.
+    /// Wraps `store`. Keep a clone of the `Arc` if you have to close the store after the member's shutdown.
     #[must_use]
     pub const fn new(store: Arc<dyn BlockStore>) -> Self {
         Self { store, label_file: None }
@@ -46,7 +46,8 @@ impl ByMultihash {
     }
 }
 
-/// `None` for an inline CID, and for a hash function that no put can have.
+/// The multihash under which `cid` is stored. `None` for an inline CID, and for a hash function that the store doesn't
+/// support.
 fn multihash_of(cid: &Cid) -> Option<Multihash> {
     Multihash::try_from(cid.hash()).ok()
 }
@@ -55,13 +56,13 @@ fn is_inline(cid: &Cid) -> bool {
     cid.hash().code() == IDENTITY
 }
 
-/// Keeps the kind of the error, by which the member recognises a full disk.
+/// Adds the label file's path to `error`. Preserves the error kind, by which the member recognises a full disk.
 fn label_failed(path: &Path, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("can't use the label file {}: {error}", path.display()))
 }
 
 impl CidStore for ByMultihash {
-    /// A [`BlockStore`] checks a present copy itself.
+    /// True because a [`BlockStore`] itself checks an existing copy when the block is put again.
     const PUTS_REPLACE_DAMAGED_COPIES: bool = true;
 
     async fn put_many(&self, blocks: &[(Cid, Bytes)]) -> StoreResult<()> {
@@ -69,7 +70,8 @@ impl CidStore for ByMultihash {
         let stored = stored.map(|(cid, bytes)| Ok((Multihash::try_from(cid.hash())?, bytes.clone())));
         let stored = stored.collect::<StoreResult<Vec<_>>>()?;
         if let Some(store) = self.store.vouched() {
-            // If the bytes have changed in memory since their hash, the member notices that at a read, and repairs the copy.
+            // Skip rehashing, since the member has already verified these bytes. If they were corrupted in memory
+            // since, the member notices that at the next read, and repairs the copy.
             let vouch = |(multihash, bytes)| VouchedBlock::under_other_checksum(multihash, bytes);
             let blocks = Vec::from_iter(stored.into_iter().map(vouch));
             return Ok(store.put_vouched(&blocks).await.map(drop)?);
@@ -87,8 +89,8 @@ impl CidStore for ByMultihash {
         {
             return Ok(Some(block.bytes().clone()));
         }
-        // After a wrong checksum, this read makes the store record the damage, or finds that only the checksum is
-        // damaged.
+        // Fall back to a read that verifies the hash. If the checksum was wrong, this either makes the store record the
+        // block as damaged, or finds that only the checksum is damaged.
         Ok(match self.store.get(multihash).await? {
             Lookup::Present(block) => Some(block.into_bytes()),
             Lookup::Absent | Lookup::Damaged => None,

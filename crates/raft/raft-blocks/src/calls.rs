@@ -1,4 +1,5 @@
-//! One call for each common task of a member that replicates a [`CidStore`](crate::CidStore).
+//! Convenience methods for putting, reading, deleting and adopting blocks at a member that replicates a
+//! [`CidStore`](crate::CidStore).
 
 use std::io;
 
@@ -16,12 +17,12 @@ use crate::log_entries::{ENTRY_COMMANDS_MAX, append, count_changes, in_entries};
 
 /// Puts, reads and deletes blocks at any member of a group. All reads are linearizable.
 ///
-/// The members of [`CidBlocks`](crate::CidBlocks) and of [`BlocksWithState`](crate::BlocksWithState) have these calls, also within
-/// [`Deduplicated`](blockraft_raft::Deduplicated).
+/// The members of [`CidBlocks`](crate::CidBlocks) and of [`BlocksWithState`](crate::BlocksWithState) have these
+/// methods, even when wrapped in [`Deduplicated`](blockraft_raft::Deduplicated).
 ///
-/// The calls for many blocks take any number of them, in several log entries, so a failed call may have done a part. Each part
-/// takes effect at most once. They wait through elections and overload for 30 seconds beyond the request timeout.
-/// For all-or-nothing changes, pass [`CidCommand`]s to [`RaftNode::append_entries`].
+/// The calls for many blocks take any number of them, in several log entries, so a failed call may have been applied in
+/// part. Each entry takes effect at most once. These calls wait through elections and overload for 30 seconds beyond
+/// the request timeout. For all-or-nothing changes, pass [`CidCommand`]s to [`RaftNode::append_entries`].
 ///
 /// # Holds
 ///
@@ -32,7 +33,8 @@ pub trait BlockNode: sealed::Sealed {
     /// Stores `bytes` as a raw block, and returns its CID. For other codecs, see [`cid_of`] and [`put_many`](Self::put_many).
     fn put(&self, bytes: impl Into<Bytes>) -> impl Future<Output = Result<Cid, BlockError>> + Send;
 
-    /// Verifies and stores blocks, and returns how many of them weren't [held](Self#holds) yet. It takes them from `blocks` as it needs them.
+    /// Verifies and stores blocks, and returns how many of them weren't [held](Self#holds) yet. The iterator `blocks`
+    /// is consumed lazily.
     fn put_many<B: Into<Bytes>>(
         &self,
         blocks: impl IntoIterator<Item = (Cid, B), IntoIter: Send> + Send,
@@ -44,8 +46,8 @@ pub trait BlockNode: sealed::Sealed {
     /// As [`get`](Self::get), for several blocks at once.
     fn get_many(&self, cids: &[Cid]) -> impl Future<Output = Result<Vec<Option<Bytes>>, BlockError>> + Send;
 
-    /// Releases the [holds](Self#holds) on blocks, and returns how many there were. Each block is deleted on every member, unless a
-    /// [`StateLogic`](crate::StateLogic) holds it.
+    /// Releases the [holds](Self#holds) on blocks, and returns how many holds were released. Each block is deleted on
+    /// every member, unless a [`StateLogic`](crate::StateLogic) holds it.
     fn delete_many(
         &self,
         cids: impl IntoIterator<Item = Cid, IntoIter: Send> + Send,

@@ -18,8 +18,8 @@ use crate::key::Key;
 use crate::replica::{BlockStoreReplica, needs_restart};
 use crate::rows::KeySet;
 
-/// The [`App`] that replicates a [`CidStore`]. [`BlockNode`](crate::BlockNode) has the calls of a member, and
-/// [`CidCommand`] the commands behind them.
+/// The [`App`] that replicates a [`CidStore`]. [`BlockNode`](crate::BlockNode) provides the methods to call on a
+/// member, and [`CidCommand`] the commands behind them.
 ///
 /// The replicated state is the set of blocks that commands have put and not deleted. Replies and reads depend on that
 /// set alone, so the store may hold other blocks too. Give each member its own store, and delete replicated blocks only
@@ -42,7 +42,7 @@ impl<S: CidStore> CidBlocks<S> {
     /// at a restart, but not back.
     ///
     /// # Errors
-    /// The table failed, or holds other data.
+    /// The table failed, or contains data other than this block list.
     pub fn on_disk(store: S, table: impl Table) -> io::Result<Self> {
         Ok(Self(DatabaseHandle(BlockStoreReplica::open(CidBackend(store), Arc::new(table))?)))
     }
@@ -89,7 +89,7 @@ impl<S: CidStore> CidBlocks<S> {
         self.0.tracker.read().list().rules().ignores_codecs
     }
 
-    /// Whether the block is read from the CID itself.
+    /// Whether the block's bytes are taken from the CID itself (an identity hash) instead of the store.
     pub(crate) fn is_inline(&self, cid: &Cid) -> bool {
         cid.hash().code() == IDENTITY && self.0.tracker.read().list().rules().looks_up_multihashes()
     }
@@ -145,7 +145,8 @@ impl<S: CidStore> CidBlocks<S> {
     /// Declares that nobody needs the blocks in this member's store that aren't replicated, so that
     /// [`delete_untracked`](Self::delete_untracked) may delete them. Adopt those that you need first.
     ///
-    /// Call it in `RaftNode::read_blocking`. It deletes nothing, and holds until the member finds its store replaced.
+    /// Call it in `RaftNode::read_blocking`. It deletes nothing, and stays in effect until the member detects that its
+    /// store was replaced.
     ///
     /// # Errors
     /// The store or the member's directory failed.
@@ -227,8 +228,9 @@ impl<S: CidStore> CidBackend<S> {
         stream::iter(cids).map(has).buffered(CALLS_MAX)
     }
 
-    /// Reads the copies that the store has already. This must precede their put: many stores skip the put of a key that they
-    /// have, even if a power cut has torn its bytes, and a write buffer would hide that afterwards.
+    /// Finds those of `blocks` whose existing copies in the store are damaged or unreadable. This must precede the put:
+    /// many stores skip a put for a key that they already have, even if a power cut has torn its bytes, and a write
+    /// buffer would hide the damage afterwards.
     async fn inspect(&self, blocks: &[(Cid, Bytes)]) -> BlockCopyInspection {
         let is_damaged = |cid: Cid| async move {
             let may_be_present = self.0.has(&cid).await.unwrap_or(true);
@@ -358,7 +360,8 @@ impl<S: CidStore> BlockStoreBackend for CidBackend<S> {
         if before.unreadable.is_empty() {
             return Ok(before.unreadable);
         }
-        // The put may have replaced the unreadable copies, or the errors may be over. The next attempt deletes wrong bytes.
+        // Check the copies again: the put may have replaced the unreadable ones, or the read errors may have been
+        // transient. Report a copy with wrong bytes as unreadable too; the next repair attempt deletes it.
         let BlockCopyInspection { damaged, mut unreadable } = self.inspect(blocks).await;
         unreadable.extend(damaged.into_iter().map(|index| (index, io::Error::other("the store kept a damaged copy"))));
         Ok(unreadable)
@@ -385,5 +388,5 @@ impl<S: CidStore> BlockStoreBackend for CidBackend<S> {
     }
 }
 
-/// Concurrent calls of `has` or `get`, for a store that is remote.
+/// The maximum number of concurrent `has` or `get` calls to the store. Concurrency hides the latency of a remote store.
 const CALLS_MAX: usize = 16;

@@ -17,9 +17,9 @@ use crate::key::Raw;
 /// A put or a delete for the store `S`. The reply is `true` if the command added or released the [hold](crate::BlockNode#holds) of
 /// `BlockNode` on a block.
 ///
-/// Only a put with the right bytes can be constructed, serialised or applied. Deserialising one doesn't verify it, since
-/// members verify many blocks at once. The serde form is meant for binary formats that lend their bytes, such as the
-/// log's postcard.
+/// Only a put with the right bytes can be constructed, serialised or applied. Deserialising one doesn't verify it,
+/// since members verify many blocks at once. The serde form is meant for binary formats that support borrowed byte
+/// slices, such as the log's postcard.
 pub struct CidCommand<S> {
     pub(crate) cid: Cid,
     pub(crate) action: Action,
@@ -27,17 +27,19 @@ pub struct CidCommand<S> {
     store: PhantomData<fn() -> S>,
 }
 
-/// A command is encoded as a format number, its CID and optional bytes.
+/// What a command does with its block. A command is encoded as a format number, its CID and optional bytes.
 #[derive(Clone)]
 pub(crate) enum Action {
     Put(Bytes),
     Delete,
-    /// The mark takes the place of the bytes, in little-endian order. Only entries written while a member ran release
-    /// 0.6 have no mark.
+    /// Adopts a block that is already in a member's store. `mark` is the sequence number of the group's next delete
+    /// when the store was checked, encoded in little-endian order in place of the block's bytes. Only entries written
+    /// while a member ran release 0.6 have no mark.
     Adopt {
         mark: Option<u64>,
     },
-    /// Adopts a file that its store has for every CID with the multihash. It needs protocol 2.
+    /// Adopts a block from a store that is keyed by multihash, so that every CID with that multihash finds it. Requires
+    /// protocol version 2.
     AdoptMultihash {
         mark: u64,
     },
@@ -94,7 +96,7 @@ impl<S: CidStore> CidCommand<S> {
         Self::new(Cid::default(), Action::IgnoreCodecs)
     }
 
-    /// The command with this encoding. A put is still to be verified.
+    /// Builds a command from its decoded fields; `None` if they are invalid. The block of a put is not verified yet.
     pub(crate) fn of_fields(format: u8, cid: &[u8], bytes: Option<&[u8]>) -> Option<Self> {
         let action = match (format, bytes) {
             (FORMAT, Some(bytes)) => Some(Action::Put(Bytes::copy_from_slice(bytes))),
@@ -137,7 +139,7 @@ pub fn cid_of(codec: u64, bytes: &[u8]) -> Cid {
     Cid::new_v1(codec, multihash.expect("a digest of 32 bytes fits"))
 }
 
-/// Fails if no block could be verified against `cid`.
+/// Fails if the hash function or digest length of `cid` is unsupported, so that no block could be verified against it.
 pub(crate) fn check_hash_function<S: CidStore>(cid: &Cid) -> Result<(), InvalidBlock> {
     verify::<S>(cid, &[]).or_else(|error| if error == InvalidBlock::Mismatch { Ok(()) } else { Err(error) })
 }
@@ -179,14 +181,15 @@ pub(crate) fn parse_put(command: &[u8]) -> Option<(Cid, &[u8])> {
     Some((parse_cid(cid)?, bytes))
 }
 
-/// Reads a CID that fills `bytes` and has its shortest encoding, so that each CID has one key.
+/// Parses a CID. Rejects trailing bytes and non-minimal encodings, so that each CID maps to exactly one key.
 pub(crate) fn parse_cid(bytes: &[u8]) -> Option<Cid> {
     Cid::read_bytes(bytes).ok().filter(|cid| cid.encoded_len() == bytes.len())
 }
 
 impl<S: CidStore> Serialize for CidCommand<S> {
     fn serialize<T: Serializer>(&self, serializer: T) -> Result<T::Ok, T::Error> {
-        // A wrong block in the log would stop every member.
+        // Verify an unverified put before encoding it: a block in the log that doesn't match its CID would stop every
+        // member.
         if let Some(bytes) = self.bytes().filter(|_| !self.is_verified) {
             verify::<S>(&self.cid, bytes).map_err(ser::Error::custom)?;
         }
@@ -234,12 +237,13 @@ impl<S> fmt::Debug for CidCommand<S> {
     }
 }
 
-/// Far from the variants of [`Command`](crate::Command), so that neither state machine accepts the other's log.
+/// The first byte of an encoded put or delete. It differs from all variant indexes of [`Command`](crate::Command), so
+/// that `Blocks` and `CidBlocks` reject each other's logs.
 const FORMAT: u8 = 64;
 const ADOPTION_FORMAT: u8 = 65;
 const MARKED_ADOPTION_FORMAT: u8 = 66;
 const IGNORE_CODECS_FORMAT: u8 = 67;
-/// Format 68 belongs to the commands of a `StateLogic`.
+/// The first byte of an encoded adoption by multihash. 68 is skipped because the commands of a `StateLogic` use it.
 const MULTIHASH_ADOPTION_FORMAT: u8 = 69;
 
 pub(crate) const IDENTITY: u64 = 0;

@@ -9,7 +9,7 @@ use crate::key::Raw;
 
 /// A change of the replicated blocks. The reply is `true` if the command added or removed a block.
 ///
-/// Its serde form is meant for binary formats that lend their bytes, such as the log's postcard.
+/// Its serde form is meant for binary formats that support borrowed byte slices, such as the log's postcard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Command {

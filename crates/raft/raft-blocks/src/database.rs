@@ -1,4 +1,5 @@
-//! The application's handle of a replica, which also serves as the member's database if the list is on disk.
+//! The state machine's handle to its `BlockStoreReplica`. It also serves as the member's `Database` if the block list
+//! is on disk.
 
 use core::sync::atomic::Ordering;
 use std::io;

@@ -1,4 +1,4 @@
-//! The error of the calls of a member.
+//! The error type of the `BlockNode` and `StateNode` methods.
 
 use std::io;
 
@@ -27,7 +27,8 @@ pub enum BlockError {
     Store(io::Error),
 }
 
-/// A read that was still running when its member stopped wraps the member's error.
+/// Unwraps a `Stopped` error, which a read returns inside an `io::Error` if its member stopped meanwhile. Every other
+/// I/O error becomes `Store`.
 impl From<io::Error> for BlockError {
     fn from(error: io::Error) -> Self {
         match error.get_ref().and_then(|cause| cause.downcast_ref::<Error>()) {
@@ -38,7 +39,7 @@ impl From<io::Error> for BlockError {
 }
 
 impl BlockError {
-    /// The details, if [`BlockNode::adopt`](crate::BlockNode::adopt) has finished for all blocks but some that it can't adopt.
+    /// The details, if [`BlockNode::adopt`](crate::BlockNode::adopt) skipped some blocks but adopted all the others.
     #[must_use]
     pub fn partial_adoption(&self) -> Option<&PartialAdoption> {
         match self {

@@ -1,4 +1,4 @@
-//! The interface through which a Raft member drives a replica.
+//! Implements the traits through which a Raft member drives its replicated block store.
 
 use core::sync::atomic::Ordering;
 use std::io;
@@ -129,7 +129,8 @@ impl<B: BlockStoreBackend> ExternalCommands<B::Command> for ExternalBlocks<B> {
     }
 
     fn check(&self, command: &B::Command) -> io::Result<()> {
-        // A stopped member refuses the command with its own reason.
+        // If the replica is gone, the member has stopped. Skip the check: the member refuses the command with its own
+        // error.
         self.replica.upgrade().map_or(Ok(()), |replica| replica.store.check(command))
     }
 
@@ -142,7 +143,8 @@ impl<B: BlockStoreBackend> ExternalCommands<B::Command> for ExternalBlocks<B> {
     }
 
     fn original(&self, command: &B::Command) -> Option<OriginalCommand> {
-        // For an undecodable command, return `None`, so that the member's test decoding refuses it.
+        // Return `None` for a command that other members couldn't decode. The member then tries to decode it itself,
+        // and refuses it.
         if B::is_decodable(command) { Some(Box::new(command.clone())) } else { None }
     }
 

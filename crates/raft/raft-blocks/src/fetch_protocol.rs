@@ -1,9 +1,10 @@
 //! The requests with which members fetch blocks from each other.
 //!
-//! A request is a list of keys. Its response has an optional block for each of the first keys. If the responder
-//! *denies* some of them, their indexes follow. To deny a block means that the responder lists it, but has no copy. A
-//! read error is no denial, and neither is a block that is too large for a response. A member with an unrecognised
-//! store denies nothing, and sends the indexes of the blocks that it lacks in a further list. All parts use postcard.
+//! A request is a list of keys. The response covers a prefix of that list, with an optional block for each covered key.
+//! If the responder *denies* some of them, their indexes follow. To deny a block means that the responder lists it, but
+//! has no copy. A read error is no denial, and neither is a block that is too large for a response. A member with an
+//! unrecognised store denies nothing, and sends the indexes of the blocks that it lacks in a further list. All parts
+//! use postcard.
 
 use core::time::Duration;
 use std::io;
@@ -25,9 +26,9 @@ pub(crate) enum LocalBlockRead<Block> {
     Hanging,
 }
 
-/// A peer's response, as far as it is valid.
+/// The valid parts of a peer's response to a block request.
 pub(crate) struct FetchResponse<Block> {
-    /// How many of the keys it covers.
+    /// How many of the requested keys, counted from the first, the response covers.
     pub(crate) covered: usize,
     /// The verified blocks in the response.
     pub(crate) blocks: Vec<(Key, Block)>,
@@ -40,7 +41,8 @@ pub(crate) struct FetchOutcome {
     pub(crate) covered: usize,
     pub(crate) stored: usize,
     pub(crate) absences: Vec<(Key, BlockAbsenceVerdict)>,
-    /// Blocks that arrived intact, but that the store can't read back or mustn't get yet. Another peer's copy wouldn't help.
+    /// Blocks that arrived intact, but that the store can't read back, or that must not be written to it yet. Another
+    /// peer's copy wouldn't help.
     pub(crate) unstored: Vec<Key>,
     pub(crate) is_store_full: bool,
 }
@@ -87,7 +89,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         encoded.map(|()| response).unwrap_or_default().into()
     }
 
-    /// Reads and verifies this member's copy.
+    /// Reads and verifies this member's copy of a block. If there is none, the result says how certain that absence is.
     pub(crate) fn find(&self, key: &Key) -> LocalBlockRead<B::Block> {
         let mark = self.tracker.read().read_mark();
         match self.wait_for_read(self.lookup(key)) {
@@ -134,7 +136,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
             return Ok(outcome);
         }
         let _writing = self.writes.lock();
-        // A put would bring back a block that was deleted in the meantime.
+        // Store only the blocks that are still missing, so that a block deleted during the fetch isn't written back.
         blocks.retain(|(key, _)| self.tracker.read().is_missing(key).unwrap_or(false));
         if !self.tracker.read().may_store_fetched() {
             for (key, block) in blocks {
@@ -175,11 +177,12 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     }
 }
 
-/// The largest block that members can send each other. A transport takes 64 MiB at once, and the encoding adds 6 bytes.
+/// The size of the largest block that members can send each other. A transport message is limited to 64 MiB, and the
+/// encoding adds 6 bytes.
 pub(crate) const BLOCK_BYTES_MAX: usize = (64 << 20) - 6;
-/// A larger block gets a response of its own.
+/// A block larger than this many bytes starts a new response instead of joining one with other blocks.
 const SHARED_BLOCK_BYTES_MAX: usize = BLOCK_BYTES_MAX / 2;
 
-/// A response ends after the block that reaches either limit.
+/// A response takes no further blocks once it has this many bytes, or has taken `RESPONSE_TIME` to build.
 const RESPONSE_BYTES: usize = 2 << 20;
 const RESPONSE_TIME: Duration = Duration::from_millis(200);

@@ -16,22 +16,24 @@ pub struct BlockHolders {
     pub block_node: bool,
 }
 
-/// The two kinds of caller. Neither can release the hold of the other.
+/// Who keeps a block from being deleted: the `BlockNode` API or the application's `StateLogic`. Neither can release the
+/// other's hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Holder {
     BlockNode,
     Logic,
 }
 
-/// The holds on one listed key. The key is removed from the list when its last hold is released.
+/// The holds on one key of the block list: the references that keep the block from being deleted. The key is removed
+/// from the list when its last hold is released.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Holds {
     /// `BlockNode` has put or adopted exactly this key.
     pub(crate) by_cid: bool,
     /// `BlockNode` has adopted a file whose codec is unknown, so every CID with the multihash finds this key.
     pub(crate) by_multihash: bool,
-    /// The [prefixes](Key::split) of the CIDs under which the logic holds the key. One that isn't the key's own comes from a
-    /// hold on an adopted file.
+    /// The [prefixes](Key::split) (version and codec) of the CIDs under which the `StateLogic` holds this block. A
+    /// prefix differs from the key's own if the block was adopted by multihash and then held under another CID.
     pub(crate) logic: BTreeSet<Vec<u8>>,
 }
 
@@ -40,7 +42,7 @@ impl Holds {
         *self == Self::default()
     }
 
-    /// Adds the hold of a caller that has named the block `key`.
+    /// Adds a hold for `holder`, which refers to the block by `key`.
     pub(crate) fn add(&mut self, holder: Holder, key: &Key) {
         match holder {
             Holder::BlockNode => self.by_cid = true,
@@ -51,10 +53,10 @@ impl Holds {
     }
 }
 
-/// The part of the replicated rules that exists from protocol 2 on.
+/// The replicated settings for tracking who holds each block. They exist from protocol version 2 on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct HoldRules {
-    /// Whether a logic may have put blocks before holds were recorded.
+    /// Whether a `StateLogic` may have put blocks before the group began to record who holds each block.
     pub(crate) has_earlier_state: bool,
     /// Whether any key has ever been held [by multihash](Holds::by_multihash).
     pub(crate) has_adopted_multihashes: bool,

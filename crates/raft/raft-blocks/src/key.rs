@@ -66,7 +66,7 @@ impl<'de> Deserialize<'de> for Key {
     }
 }
 
-/// Bytes that are serialised as a whole. serde would write a plain slice one byte at a time.
+/// A byte slice that is serialised as one byte string. serde would write a plain slice one byte at a time.
 pub(crate) struct Raw<'a>(pub(crate) &'a [u8]);
 
 impl Serialize for Raw<'_> {

@@ -1,4 +1,5 @@
-//! Reads and writes the label of a store, and the member's record of it. Everything here blocks.
+//! Reads and writes a store's ownership label, and the copy of that label in the member's directory. All functions here
+//! block the thread.
 
 use core::sync::atomic::Ordering;
 use std::io;
@@ -13,7 +14,7 @@ use crate::rows::KeySet;
 use crate::tracker::{OwnershipRecord, group_of, is_taken_over};
 
 impl<B: BlockStoreBackend> BlockStoreReplica<B> {
-    /// The reason, if any, why a member with empty Raft storage must not use this store. Writes nothing.
+    /// Returns the reason, if any, why a member with empty Raft storage must not use this store. Writes nothing.
     pub(crate) fn refusal_reason(&self, member: &NewMemberInfo) -> io::Result<Option<String>> {
         if let Some(label) = self.wait(self.store.owner())?.filter(|label| !label.is_empty()) {
             return Ok(objection_to_label(&label, member.group.as_deref(), member.takes_over_store));
@@ -24,7 +25,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         Ok(is_unexpected.then(|| advice.to_owned()))
     }
 
-    /// Refuses the store of another group, unless a new directory takes it over.
+    /// Attaches the store to a starting member, and checks the store's ownership label. Refuses the store of another
+    /// group, unless a member with a new directory explicitly takes it over.
     pub(crate) fn attach(&self, member: StoreAttachment) -> io::Result<()> {
         let saved = OwnershipRecord::decode(member.saved_record.as_deref())?;
         let label = if self.is_durable { self.wait(self.store.owner())? } else { None };
@@ -60,7 +62,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
             warn!("block_store_not_recognised");
             self.change_record(OwnershipRecord::note_unrecognised_store)?;
         } else if self.tracker.read().record().label != label {
-            // The saved states contain the blocks, so the member needs nothing from this store. Somebody else may.
+            // The label differs, which is harmless for this member, since its snapshots contain the blocks. But the
+            // store's other files may belong to someone else, so protect them from `delete_untracked`.
             self.change_record(|record| record.may_delete_untracked = false)?;
         }
         Ok(())
@@ -82,11 +85,13 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         if is_undecided { self.identify() } else { Ok(()) }
     }
 
-    /// Recognises a store without a label if it has any of the first blocks that it should have. If it should have none, the
-    /// missing blocks count instead: they may have been fetched or adopted since the state was saved.
+    /// Decides whether an unlabelled store is this member's own: it is if it has any of the first few blocks that it
+    /// should have. If it isn't expected to have any, the blocks recorded as missing are sampled instead: they may have
+    /// been fetched or adopted since the state was saved.
     pub(crate) fn identify(&self) -> io::Result<()> {
         let is_expected = |key: &Key| self.tracker.read().expects_file(key).unwrap_or(true);
-        // An empty store may find inline blocks, since it can read them from their CIDs.
+        // Exclude inline CIDs from the sample: even an empty store may report them as present, since they contain their
+        // own bytes.
         let keys = |set| self.keys(set, None).filter(|key| !key.as_ref().is_ok_and(Key::is_inline));
         let expected = keys(KeySet::Listed).filter(|key| key.as_ref().map_or(true, is_expected));
         let mut sample = expected.take(SAMPLE_BLOCKS).collect::<io::Result<Vec<Key>>>()?;
@@ -95,7 +100,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         }
         let found = self.wait(self.store.has_many(&parse_all::<B>(&sample)?));
         if sample.is_empty() && self.wait(self.store.has_any()) == Some(true) {
-            // Nothing proves that this is the same store that was once empty, or whose files were given up.
+            // Protect the store's files from `delete_untracked`: with no block to sample, nothing proves that this is
+            // the same store for which deleting them was allowed.
             self.change_record(|record| record.may_delete_untracked = false)?;
         }
         if sample.is_empty() || found.is_ok_and(|found| found.contains(&true)) {
@@ -104,9 +110,10 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         self.disown()
     }
 
-    /// Whether a recognised store still has its label. A volume can also vanish while its member runs.
+    /// Whether the store still has the ownership label that this member expects. It may not, since a volume can be
+    /// unmounted while the member runs.
     pub(crate) fn still_has_label(&self) -> bool {
-        // If the lock is taken, a claim is in progress.
+        // If the lock is taken, the label may be being rewritten, so it can't be confirmed now.
         let Some(recording) = self.recording.try_read() else { return false };
         let Some(expected) = self.tracker.read().expected_label() else { return true };
         let Some(Ok(label)) = self.wait_for_read(self.store.owner()) else { return false };
@@ -126,14 +133,16 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         Ok(())
     }
 
-    /// Makes the store the member's own. If it takes no label, it keeps the one that it has, or is recognised by its blocks.
+    /// Marks the store as this member's own by writing a new ownership label. A store that doesn't accept the label
+    /// keeps its old one, or is later recognised by its blocks.
     pub(crate) fn claim(&self) -> io::Result<()> {
         let _writing = self.writes.lock();
         let _recording = self.recording.write();
         let Some(member) = self.member.get() else { return Ok(()) };
         let mut record = self.tracker.read().record().clone();
         if self.is_durable {
-            // Like any write, setting the label may return the error of a failed sync.
+            // Use `write`, which makes a failure permanent: like any other write, setting the label may report the
+            // error of an earlier failed sync.
             match self.write(self.store.set_owner(&record.next_label(member)), true) {
                 Err(error) if is_refusal(&error) => warn!(%error, "block_store_not_labelled"),
                 labelled => labelled?,
@@ -170,7 +179,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     }
 }
 
-/// Why a new member of `group` must not claim a store with `label`. Any label, even a damaged one, speaks against a bootstrap.
+/// Returns the reason, if any, why a new member of `group` must not use a store with the ownership label `label`. A
+/// member about to bootstrap has no `group`, so any label, even a damaged one, is a reason.
 fn objection_to_label(label: &str, group: Option<&str>, takes_over: bool) -> Option<String> {
     if group.is_some_and(|group| !is_foreign(label, group)) {
         return None;

@@ -99,7 +99,7 @@
 //! [`external_data`](blockraft_raft::App::external_data). Both ends then need disk space for a copy, and a lost block
 //! fails the transfer.
 
-// The tests include an example that names this crate.
+// Lets the tests include an example program that refers to this crate by name.
 #[cfg(test)]
 extern crate self as blockraft_raft_blocks;
 

@@ -17,16 +17,18 @@ use crate::rows::map::RowRange;
 use crate::rows::{BEYOND, BufferedRowTable, KeyPage, KeySet};
 
 pub(crate) struct BlockList {
-    /// Also has the sets that describe this member's copies, since they must be saved together with the list.
+    /// The list's storage. It also contains the sets of blocks that this member is missing or has yet to remove, since
+    /// those must be saved together with the list.
     pub(crate) rows: BufferedRowTable,
     rules: ListRules,
     has_unsealed_rules: bool,
     /// The CID prefixes (the bytes before the multihash) of the keys that were listed or deleted since the start.
     prefixes: BTreeSet<Vec<u8>>,
     has_had_entries: bool,
-    /// Whether any hold was ever recorded. Lets a group without a `StateLogic` skip the lookups of hold records.
+    /// Whether any record of a block's holders was ever written. Lets a group without a `StateLogic` skip looking such
+    /// records up.
     has_had_holds: bool,
-    /// The frozen views by number.
+    /// The frozen views of the list that snapshots are reading, by view number.
     views: BTreeMap<u64, BlockListView>,
     next_view: u64,
 }
@@ -40,11 +42,11 @@ struct BlockListView {
 /// The replicated settings of the list, which are stored beside its keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ListRules {
-    /// Whether all keys with the same multihash name one block.
+    /// Whether all keys with the same multihash are treated as one block.
     pub(crate) ignores_codecs: bool,
-    /// `None` until the first adoption.
+    /// The group's most recent deletes, for detecting races with an adoption. `None` until the first adoption.
     pub(crate) recent_deletes: Option<RecentDeletes>,
-    /// `None` until the group has protocol 2.
+    /// The settings for tracking who holds each block. `None` until the group uses protocol version 2.
     #[serde(skip)]
     pub(crate) holds: Option<HoldRules>,
 }
@@ -54,7 +56,8 @@ impl ListRules {
         self.holds.is_some_and(|rules| rules.has_adopted_multihashes)
     }
 
-    /// Whether a CID may find a block that is listed under another one. An inline CID then needs no block.
+    /// Whether a lookup by CID may find a block that is listed under another CID with the same multihash. If so, inline
+    /// CIDs are readable without being listed.
     pub(crate) fn looks_up_multihashes(&self) -> bool {
         self.ignores_codecs || self.has_adopted_multihashes()
     }
@@ -91,7 +94,8 @@ impl BlockList {
         }
     }
 
-    /// Reads the rules of a stored list, and finds its prefixes with one lookup for each.
+    /// Loads the settings of a stored block list, and finds the CID prefixes that occur in it, with one lookup per
+    /// prefix.
     pub(crate) fn load(&mut self) -> io::Result<()> {
         if let Some(bytes) = self.rows.get(RowRange::Rules, &[])? {
             self.rules = ListRules::decode(&bytes)?;
@@ -127,7 +131,8 @@ impl BlockList {
         self.rows.contains(KeySet::Listed, key)
     }
 
-    /// The listed key that a put of `key` refers to. Unlike [`find`](Self::find), it is never the adopted file of another CID.
+    /// Returns the listed key that a put of `key` would update. Unlike [`find`](Self::find), it never returns a
+    /// different CID merely because that one was adopted by multihash.
     pub(crate) fn find_own(&self, key: &Key) -> io::Result<Option<Key>> {
         if self.has(key)? {
             return Ok(Some(key.clone()));
@@ -135,7 +140,8 @@ impl BlockList {
         if self.rules.ignores_codecs { self.first_alias(KeySet::Listed, key) } else { Ok(None) }
     }
 
-    /// All keys with the multihash of `key` that may be in a set.
+    /// Returns the multihash of `key` combined with every CID prefix seen so far: all keys under which this block might
+    /// be recorded.
     pub(crate) fn aliases(&self, key: &Key) -> impl Iterator<Item = Key> {
         self.prefixes.iter().map(|prefix| Key::new(&[prefix, key.split().1].concat()))
     }
@@ -150,7 +156,8 @@ impl BlockList {
         Ok(None)
     }
 
-    /// Whether the list, or a view that needs its blocks, has any key with the multihash of `key`.
+    /// Whether the list, or a frozen view for a snapshot that includes block contents, has any key with the multihash
+    /// of `key`.
     pub(crate) fn needs_multihash(&self, key: &Key) -> io::Result<bool> {
         let views = self.views.iter().filter(|(_, view)| view.needs_blocks).map(|(view, _)| KeySet::Toggled(*view));
         for set in [KeySet::Listed].into_iter().chain(views) {
@@ -188,7 +195,7 @@ impl BlockList {
         }
     }
 
-    /// Freezes the list at no cost, and returns the number of the view.
+    /// Creates a frozen view of the current list without copying it, and returns the view's number.
     pub(crate) fn freeze(&mut self, needs_blocks: bool) -> u64 {
         self.next_view += 1;
         self.views.insert(
@@ -198,7 +205,7 @@ impl BlockList {
         self.next_view
     }
 
-    /// Returns whether the view needed its blocks.
+    /// Drops a frozen view. Returns whether the view kept deleted blocks from being removed from the store.
     pub(crate) fn release(&mut self, view: u64) -> bool {
         self.rows.drop_set(KeySet::Toggled(view));
         let Some(released) = self.views.remove(&view) else { return false };
@@ -222,7 +229,8 @@ impl BlockList {
         })
     }
 
-    /// Ends the recent layer of rows, if there is a table for it.
+    /// Seals the buffered changes to the list, so that the next flush writes them to the table. Has no effect on a list
+    /// in memory.
     pub(crate) fn seal(&mut self) -> io::Result<()> {
         if self.rows.has_table() && core::mem::take(&mut self.has_unsealed_rules) {
             let rules = self.rules.encode()?;
@@ -233,5 +241,6 @@ impl BlockList {
     }
 }
 
-/// The first byte of the row of the rules, once holds are recorded. Release 0.7.0 expects a `bool` there, and so refuses the table.
+/// The first byte of the encoded `ListRules` if they include `HoldRules`. Release 0.7.0 expects a `bool` there, and so
+/// refuses the table.
 const RULES_WITH_HOLDS: u8 = 2;

@@ -10,9 +10,11 @@ use crate::block_app::BlockApp;
 use crate::cid_command::CidCommand;
 use crate::error::BlockError;
 
-/// Passes the commands to `submit` in entries of a moderate size, several at a time. Returns the sum of its results.
+/// Groups the commands into log entries of moderate size, and passes several entries at a time to `submit`. Returns the
+/// sum of the results.
 ///
-/// After an error, it waits for the entries that are under way. So only after [`ErrorKind::Unknown`] can one still take effect.
+/// After an error, it waits for the entries that are in flight. So an entry can still take effect after the call only
+/// if the error is [`ErrorKind::Unknown`].
 pub(crate) async fn in_entries<S: CidStore, F: Future<Output = Result<usize, BlockError>> + Send>(
     commands: impl Iterator<Item = Result<CidCommand<S>, BlockError>> + Send,
     submit: impl Fn(Vec<CidCommand<S>>) -> F + Send,
@@ -72,7 +74,8 @@ fn next_entry<S: CidStore>(
 
 /// Appends the entry at most once, and waits for it to commit, despite elections and overload.
 ///
-/// Only an attempt that had no effect is repeated. While one is in doubt, the member resends it under the same batch number.
+/// Only an attempt that had no effect is repeated. While an attempt's outcome is unknown, the member resends it under
+/// the same batch number.
 pub(crate) async fn append<A: BlockApp>(
     node: &RaftNode<A>,
     entry: Vec<CidCommand<A::Store>>,
@@ -91,12 +94,12 @@ pub(crate) async fn append<A: BlockApp>(
     }
 }
 
-/// A larger block gets an entry of its own.
+/// The maximum total size of the commands in one log entry. A single larger block gets an entry of its own.
 const ENTRY_BYTES: usize = COMMAND_BYTES_MAX / 4;
 
 pub(crate) const ENTRY_COMMANDS_MAX: usize = 1_000;
 
-/// More than the longest CID with its lengths.
+/// The size assumed for a command besides its block. It exceeds the longest CID plus the length prefixes.
 const COMMAND_OVERHEAD_BYTES: usize = 100;
 
 const ENTRIES_MAX: usize = 8;

@@ -1,4 +1,5 @@
-//! Keeps the parts of callers' reads and snapshots that hold the store open, so that a member can drop them when it stops.
+//! Stores the state of callers' unfinished reads and snapshots, which keeps the block store open, so that a stopping
+//! member can drop it and release the store.
 
 use core::any::Any;
 use core::marker::PhantomData;
@@ -7,7 +8,8 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-/// No value is dropped under the lock, since it may release the whole replica.
+/// Values that are kept on behalf of callers, and can all be dropped when the member stops. No value is dropped while
+/// the lock is held, since that may drop the entire replica.
 #[derive(Default)]
 pub(crate) struct ParkedValues(Mutex<ParkingSlots>);
 
@@ -19,7 +21,8 @@ struct ParkingSlots {
 }
 
 impl ParkedValues {
-    /// Keeps `value` until the ticket is redeemed or dropped, or until [`close`](Self::close).
+    /// Stores `value`, and returns a ticket with which to take it back. The value is dropped if the ticket is, or at
+    /// [`close`](Self::close).
     pub(crate) fn park<T: Send + 'static>(self: &Arc<Self>, value: T) -> ParkingTicket<T> {
         let value = Box::new(value);
         let mut slots = self.0.lock();
@@ -31,7 +34,7 @@ impl ParkedValues {
         ParkingTicket { parking: Arc::clone(self), number, value: PhantomData }
     }
 
-    /// Drops all present and future values.
+    /// Drops all stored values, and makes `park` drop any later value immediately.
     pub(crate) fn close(&self) {
         let mut slots = self.0.lock();
         slots.is_closed = true;
@@ -52,7 +55,7 @@ pub(crate) struct ParkingTicket<T> {
 }
 
 impl<T: 'static> ParkingTicket<T> {
-    /// `None` after [`ParkedValues::close`].
+    /// Takes the stored value back. Returns `None` after [`ParkedValues::close`].
     pub(crate) fn redeem(self) -> Option<T> {
         self.parking.take(self.number)?.downcast().ok().map(|value| *value)
     }

@@ -34,7 +34,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         self.lookup(key).await?.ok_or_else(|| damaged::<B>(key))
     }
 
-    /// As [`read`](Self::read), but blocks, for the request timeout at most.
+    /// As [`read`](Self::read), but blocks the thread, and fails if the store makes no progress for the request
+    /// timeout.
     pub(crate) fn read_blocking(&self, key: &Key) -> io::Result<B::Block> {
         self.wait_for_read(self.read(key)).unwrap_or_else(|| Err(self.note_hanging_read(key)))
     }
@@ -47,23 +48,24 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         error
     }
 
-    /// Queues the blocks that the store lacks for repair, without reading any.
+    /// Asks the store which of `keys` it has, without reading any block, and queues the absent ones for repair.
     pub(crate) fn find_missing(&self, keys: &[Key]) -> io::Result<()> {
-        // Skip pending blocks: they stop being pending only after the store has them.
+        // Skip blocks that are still waiting to be written: the store isn't expected to have them yet, and they leave
+        // that queue only after it does.
         let keys = Vec::from_iter(keys.iter().filter(|key| self.tracker.read().pending_block(key).is_none()).cloned());
         let ids = parse_all::<B>(&keys)?;
-        // If the store can't tell, the repair reads each block.
+        // If `has_many` fails or hangs, treat all blocks as absent. The repair then checks each one by reading it.
         let stored = self.wait_for_read(self.store.has_many(&ids)).and_then(Result::ok);
         let stored = stored.unwrap_or_else(|| vec![false; keys.len()]);
         let mut absent = keys.iter().zip(stored).filter(|(_, is_stored)| !is_stored);
-        // One lock for all, so that the task takes them as one batch.
+        // Queue all absent blocks under one lock, so that the background task repairs them as one batch.
         let mut tracker = self.tracker.write();
         self.wake.notify_one();
         absent.try_for_each(|(key, _)| tracker.not_read(key, None))
     }
 
-    /// Reads a block if it is listed now. If necessary, it waits for a peer's copy. A read of the store that hangs
-    /// delays the call by the request timeout at most.
+    /// Reads a block if it is in the replicated list now, waiting for a peer's copy if necessary. If the local store
+    /// hangs, that delays the call by the request timeout at most.
     pub(crate) fn fetch(self: &Arc<Self>, key: &Key) -> impl Future<Output = io::Result<Option<B::Block>>> + use<B> {
         let listed = self.tracker.read().list().find(key);
         let read = listed.map(|listed| listed.map(|key| self.read_until_closed(|replica| replica.fetch_listed(key))));
@@ -79,7 +81,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         if let Some(Ok(block)) = first {
             return Ok(Some(block));
         }
-        // Boxed, to keep the future of every other read small.
+        // Box the recovery futures, so that they don't enlarge the future of every successful read.
         match first {
             Some(result) => Box::pin(self.recover_in_time(&key, result)).await,
             None => {
@@ -89,7 +91,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         }
     }
 
-    /// The timeout doesn't apply while a peer is sending, however slow the link is.
+    /// Runs `recover` with a timeout. The timeout is extended while a block request to a peer is in flight, however
+    /// slow the link is.
     async fn recover_in_time(&self, key: &Key, result: io::Result<B::Block>) -> io::Result<Option<B::Block>> {
         let mut recovery = pin!(self.recover(key, result));
         loop {
@@ -101,7 +104,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         }
     }
 
-    /// Limits `future` to the given number of quarters of the request timeout, if there is a member and a runtime.
+    /// Runs `future` with a timeout of `quarters` quarters of the request timeout. There is no timeout if the replica
+    /// isn't attached to a member, or outside a Tokio runtime.
     async fn within_quarters<T>(&self, quarters: u32, future: impl Future<Output = T>) -> Option<T> {
         match self.member.get().filter(|_| Handle::try_current().is_ok()) {
             Some(member) => timeout(member.request_timeout / 4 * quarters, future).await.ok(),
@@ -124,7 +128,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         }
     }
 
-    /// Waits for repairs until `result` is a block. A delete and a put may race with any read, so a failed one proves no damage.
+    /// If the read `result` is an error, waits for a repair and reads again, up to `REPAIRS_MAX` times. One failed read
+    /// doesn't prove damage, since a delete and a put may have raced with it.
     async fn recover(&self, key: &Key, mut result: io::Result<B::Block>) -> io::Result<Option<B::Block>> {
         for _ in 0..REPAIRS_MAX {
             let Err(error) = result else { break };
@@ -157,7 +162,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         io::Error::new(io::ErrorKind::TimedOut, text)
     }
 
-    /// Replaces the error's advice to give up the block, if the cause may just be an unmounted volume.
+    /// Rewrites the error for a missing block if the cause may just be an unmounted volume, so that it doesn't advise
+    /// deleting the block.
     fn explain(&self, key: &Key, error: io::Error) -> io::Error {
         let tracker = self.tracker.read();
         if !tracker.is_unrecognised() && !tracker.is_unconfirmed_loss(key).unwrap_or(false) {
@@ -192,6 +198,6 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
 
 const REPAIRS_MAX: usize = 4;
 
-/// Limits how long a snapshot waits for a repair, in case the program writes the snapshot on the same thread that runs
-/// the repair task.
+/// Limits how long a snapshot waits for a repair, in case the application writes the snapshot on the same thread that
+/// runs the repair task.
 const REPAIR_TIMEOUT: Duration = Duration::from_secs(60);

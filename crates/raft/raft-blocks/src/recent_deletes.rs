@@ -1,7 +1,9 @@
-//! The last deletes of a group, so that every member can tell whether one has overtaken an adoption.
+//! Records a group's most recent deletes, so that every member can tell whether a block was deleted while it was being
+//! adopted.
 //!
-//! The adopting member reads the [mark](RecentDeletes::mark), checks its store, and sends the mark with the adoption. The deletes
-//! are part of the replicated state, since a member may receive a snapshot between the two entries.
+//! The adopting member reads the [mark](RecentDeletes::mark), which is the sequence number of the next delete, then
+//! checks its store, and includes the mark in its adoption command. The deletes are part of the replicated state, since
+//! a member may receive a snapshot between the delete's entry and the adoption's.
 
 use std::collections::VecDeque;
 
@@ -19,7 +21,8 @@ pub(crate) struct RecentDeletes {
 }
 
 impl RecentDeletes {
-    /// The mark 0 stands for the time before this record, about which nothing is known.
+    /// Creates an empty record. Numbering starts at 1, because 0 stands for the time before deletes were recorded,
+    /// about which nothing is known.
     pub(crate) const fn new() -> Self {
         Self { first: 1, fingerprints: VecDeque::new() }
     }
@@ -37,7 +40,7 @@ impl RecentDeletes {
         self.fingerprints.push_back(fingerprint(key));
     }
 
-    /// Whether a remembered delete from `mark` on had the multihash of `key`.
+    /// Whether any recorded delete with a sequence number of at least `mark` had the multihash of `key`.
     pub(crate) fn has_since(&self, mark: u64, key: &Key) -> bool {
         let earlier = usize::try_from(mark.saturating_sub(self.first)).unwrap_or(usize::MAX);
         if self.fingerprints.len() <= earlier {
@@ -47,7 +50,8 @@ impl RecentDeletes {
         self.fingerprints.range(earlier..).any(|found| *found == wanted)
     }
 
-    /// Whether it is certain that no delete from `mark` on had the multihash of `key`.
+    /// Whether it is certain that no delete with a sequence number of at least `mark` had the multihash of `key`. False
+    /// if some of those deletes have been forgotten.
     pub(crate) fn is_untouched_since(&self, mark: u64, key: &Key) -> bool {
         self.first <= mark && !self.has_since(mark, key)
     }
@@ -59,5 +63,6 @@ fn fingerprint(key: &Key) -> u64 {
     hash.as_bytes().last_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes))
 }
 
-/// Part of the format: all members must forget the same deletes. It is twice what one `delete_many` has under way.
+/// The maximum number of recorded deletes: twice what one `delete_many` call has in flight. It is part of the
+/// replicated format, since all members must forget the same deletes.
 pub(crate) const DELETES_MAX: usize = 1 << 14;

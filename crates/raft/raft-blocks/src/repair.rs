@@ -25,7 +25,8 @@ use crate::rows::KeySet;
 use crate::tracker::BlockAbsenceVerdict;
 
 impl<B: BlockStoreBackend> BlockStoreReplica<B> {
-    /// Looks for a page of blocks in the store without reading them.
+    /// Performs one step of the startup check: asks the store whether it has the next page of listed blocks, without
+    /// reading them.
     pub(crate) fn check_page(&self) -> io::Result<()> {
         let page = self.tracker.write().begin_check()?;
         page.keys.chunks(PAGE_KEYS).try_for_each(|keys| self.find_missing(keys))?;
@@ -76,7 +77,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     }
 
     fn verify_copy(&self, key: &Key) -> io::Result<LocalBlockRead<B::Block>> {
-        // If a concurrent delete invalidates the first read, read again under the write lock, which excludes deletes.
+        // If a concurrent delete invalidates the result of the first read, read again under the write lock, which
+        // excludes deletes.
         let mut writing = None;
         loop {
             let mark = self.tracker.read().read_mark();
@@ -92,10 +94,11 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     }
 }
 
-/// Missing blocks, each with this member's verdict on its absence; `None` until it has tried to read its own copy.
+/// Missing blocks, each with how certain this member is that it has no copy; `None` until it has tried to read the
+/// block.
 type MissingBlocks = BTreeMap<Key, Option<BlockAbsenceVerdict>>;
 
-/// The repairs of one task.
+/// Runs the block repairs for one member's background task.
 pub(crate) struct RepairBatch<B: BlockStoreBackend> {
     replica: Arc<BlockStoreReplica<B>>,
     peers: Arc<Peers>,
@@ -108,7 +111,7 @@ impl<B: BlockStoreBackend> RepairBatch<B> {
         Self { replica, peers, fetched: Mutex::default() }
     }
 
-    /// Each batch must be passed to [`run`](Self::run).
+    /// Takes the batches of missing blocks whose repair may start now. Each batch must be passed to [`run`](Self::run).
     pub(crate) fn due_batches(&self) -> io::Result<Vec<Vec<Key>>> {
         if !self.replica.tracker.read().has_queued_repairs() {
             return Ok(Vec::new());
@@ -130,20 +133,21 @@ impl<B: BlockStoreBackend> RepairBatch<B> {
             self.replica.spawn(BlockStoreReplica::flush).await?;
         }
         if keys.iter().any(|key| self.is_unserved(key)) {
-            // The peers may have applied a delete of the block already.
+            // Catch up with the log before failing the waiting reads: the peers may lack the block because they have
+            // already applied its delete.
             let _caught_up_or_late = timeout(CATCH_UP_TIMEOUT, self.peers.caught_up()).await;
         }
         self.replica.tracker.write().end_repair(&keys, inquiry)
     }
 
-    /// Whether a read is about to fail for a block that may not be lost.
+    /// Whether a read is waiting for `key`, and the block is still missing but not confirmed as lost.
     fn is_unserved(&self, key: &Key) -> bool {
         let tracker = self.replica.tracker.read();
         tracker.is_awaited(key) && tracker.is_missing(key).unwrap_or(false) && !tracker.is_lost(key).unwrap_or(false)
     }
 
-    /// Asks the peers for the blocks, and records the members' combined verdict on those that nobody supplied. Returns
-    /// the number of stored blocks.
+    /// Fetches the `missing` blocks from the peers. For each block that none supplied, records how certain it is that
+    /// no member has it. Returns the number of stored blocks.
     async fn fetch(&self, missing: MissingBlocks, inquiry: u64) -> io::Result<usize> {
         let mut unasked = self.peers.connected();
         let mut total = 0;
@@ -180,7 +184,7 @@ impl<B: BlockStoreBackend> RepairBatch<B> {
         Ok(total)
     }
 
-    /// Serves waiting reads from the peers, without any call of the store.
+    /// Serves reads that the local store doesn't respond to, by fetching the blocks from peers and bypassing the store.
     pub(crate) async fn relay(&self) -> io::Result<()> {
         let mut waiting = BTreeMap::from_iter(self.replica.tracker.write().take_relays());
         let mut unasked = self.peers.connected();

@@ -27,29 +27,29 @@ pub(crate) struct BlockStoreReplica<B: BlockStoreBackend> {
     pub(crate) store: B,
     /// Whether the store outlasts the process, so that snapshots can omit the blocks.
     pub(crate) is_durable: bool,
-    /// Never locked during a call of the store.
+    /// The block list and the state of this member's copies. Never locked during a call to the store.
     pub(crate) tracker: RwLock<BlockTracker<B>>,
-    /// Tells the task that a job may be due.
+    /// Wakes the background task when a job may be due.
     pub(crate) wake: Notify,
-    /// Locked before `tracker`, from the decision on a write to its result, so that no write overtakes another.
-    /// It is fair, or a loop over batches would keep all other writers waiting until its end.
+    /// Serialises writes to the store: held from choosing a write until its result is recorded, so that writes aren't
+    /// reordered. Lock it before `tracker`. It is fair, or a loop over batches would starve all other writers.
     pub(crate) writes: FairMutex<()>,
-    /// Locked before `writes`.
+    /// Ensures that only one flush runs at a time. Lock it before `writes`.
     pub(crate) flushing: FairMutex<()>,
     /// Locked after `writes` and before `tracker`, while the store's label or the member's record of it is changed.
     pub(crate) recording: RwLock<()>,
     /// The member that this replica is attached to. `None` if the state machine is called directly, or through a
-    /// wrapper that forwards neither hook.
+    /// wrapper that forwards neither `App::external_data` nor `App::repairer`.
     pub(crate) member: OnceLock<StoreAttachment>,
     pub(crate) runtime: Option<Handle>,
     pub(crate) threads: Arc<StoreThreads>,
     /// The first failed write or flush of a durable store. A later flush could report success for lost data.
     pub(crate) failure: OnceLock<blockraft_raft::Error>,
-    /// Whether the member uses the list as its database.
+    /// Whether the Raft member has asked for the block list as its `Database`.
     pub(crate) is_database: AtomicBool,
-    /// The open requests for blocks, by peer.
+    /// The number of block requests in flight to each peer.
     pub(crate) requests: Mutex<BTreeMap<NodeId, usize>>,
-    /// The calls of `adopt` that are listing blocks.
+    /// The number of `adopt` calls that are currently adding blocks to the list.
     pub(crate) adoptions: Arc<AtomicUsize>,
 }
 
@@ -87,7 +87,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         })
     }
 
-    /// If the list can't be read, the member discards the result of this call and of [`list`](Self::list), and stops.
+    /// Whether the block `key` is replicated. If the block list can't be read, the member stops, and discards the
+    /// result of this call and of [`list`](Self::list).
     pub(crate) fn has(&self, key: &Key) -> bool {
         self.tracker.read().list().find(key).is_ok_and(|listed| listed.is_some())
     }
@@ -108,8 +109,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         paged(after, move |after| self.tracker.read().list().rows.page(set, after, PAGE_KEYS))
     }
 
-    /// Performs a write or a flush of the store. A failure is permanent, even a lack of space, unless the call
-    /// `may_be_refused`.
+    /// Performs a write or a flush of the store. For a durable store, a failure makes all later writes fail too. The
+    /// exception is an out-of-space error if `may_be_refused` is set.
     pub(crate) fn write<T>(&self, call: impl Future<Output = io::Result<T>>, may_be_refused: bool) -> io::Result<T> {
         self.check_failure()?;
         self.wait(call).inspect_err(|error| {
@@ -127,7 +128,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     }
 }
 
-/// The keys that follow `after`, which `read` supplies in pages. It ends at the first error.
+/// Iterates over the keys after `after`, loading them page by page with `read`. The iterator ends after the first
+/// error.
 pub(crate) fn paged(
     after: Option<Key>,
     read: impl Fn(Option<&Key>) -> io::Result<KeyPage>,

@@ -57,7 +57,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         self.tracker.write().list_restored(is_own);
         self.restore_puts(sections.pending_writes)?;
         if format == SnapshotFormat::Full {
-            // Deletes come first, so that the store never needs space for both states.
+            // Remove the deleted blocks before writing the snapshot's blocks, so that the store never needs space for
+            // both the old and the new state.
             self.offload(Self::remove_all)?;
             self.restore_blocks(&mut snapshot)?;
         }
@@ -67,7 +68,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         self.keep_up(0)
     }
 
-    /// Changes only the pairs of `map` that differ.
+    /// Replaces the contents of `map` with the sorted key-value pairs `new`, changing only those that differ.
     fn replace_pairs(
         self: &Arc<Self>,
         map: RowRange,
@@ -94,7 +95,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         old.try_for_each(|removed| set(&removed?.0, None))
     }
 
-    /// Changes only the keys that differ.
+    /// Replaces the block list with the sorted keys `new`, changing only those that differ.
     fn replace_list(self: &Arc<Self>, new: impl Iterator<Item = io::Result<Key>>, is_own: bool) -> io::Result<()> {
         let drop_key = |key: io::Result<Key>| {
             self.tracker.write().drop_key(&key?)?;
@@ -159,7 +160,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         Ok(())
     }
 
-    /// Saves the block of a put that only the discarded log has, or else deletes the file that the put has left in the
+    /// Handles a put from a log that a snapshot has replaced. If the restored list has the block, stores it, since the
+    /// log may have this member's only copy. Otherwise schedules the removal of any file that the put has left in the
     /// store.
     pub(crate) fn salvage(self: &Arc<Self>, command: &B::Command) -> io::Result<()> {
         self.restore_puts(vec![command.clone()])?;
@@ -186,7 +188,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     }
 }
 
-/// Reads valid keys in ascending order.
+/// Reads `count` block keys from a snapshot, and checks that they are valid and in ascending order.
 fn read_keys<B: BlockStoreBackend>(
     snapshot: &mut SnapshotReader<'_>,
     count: u64,
@@ -202,5 +204,5 @@ fn read_keys<B: BlockStoreBackend>(
     })
 }
 
-/// The blocks that are verified together.
+/// The total size of the blocks that a restore collects before it verifies and stores them as one batch.
 const BATCH_BYTES: usize = 8 << 20;

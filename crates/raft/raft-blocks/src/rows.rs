@@ -1,8 +1,8 @@
-//! Sets of keys, in memory or in a [`Table`].
+//! The storage of the block list: sets of block keys and key-value maps, in memory or as rows of a [`Table`].
 //!
-//! Changes collect in a layer in memory. With a table, a layer is *sealed* at a commit, and written as one batch only
-//! after the block store has been flushed. So the table never lists a block that a power cut could lose, whenever it
-//! syncs by itself. Without a table, the one layer is the whole state.
+//! Changes collect in a *layer*, an in-memory write buffer. With a table, a layer is *sealed* at a commit, and written
+//! as one batch only after the block store has been flushed. So the table never lists a block that a power cut could
+//! lose, no matter when the table syncs by itself. Without a table, the one layer is the whole state.
 //!
 //! A row's key is the tag of its set followed by the block's key, and its value is empty. The other tags:
 //!
@@ -41,11 +41,11 @@ use crate::rows::space::{TableSpaceGauge, UnsavedChangesSize};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum KeySet {
-    /// The replicated state.
+    /// The blocks in the replicated block list.
     Listed,
     /// Listed blocks of which this member has no verified copy.
     Missing,
-    /// Blocks that left the list, and may still be in the store.
+    /// Blocks that were deleted from the replicated list, but whose files may still be in the store.
     Deleted,
     /// Missing blocks that every other member lacks too, as found in one inquiry (a round of asking all members for the
     /// missing blocks).
@@ -78,20 +78,21 @@ pub(crate) struct KeyPage {
 
 #[derive(Default)]
 struct WriteBuffer {
-    /// `false` hides a key of an older layer.
+    /// The buffered changes to each key set: `true` adds a key, and `false` is a tombstone that hides the key in older
+    /// buffers and in the table.
     sets: BTreeMap<KeySet, BTreeMap<Key, bool>>,
     records: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
     record_bytes: usize,
-    /// The dropped ranges of rows, each as its first row and its end.
+    /// The key ranges to delete from the table, each as an inclusive start and an exclusive end.
     dropped: Vec<(Vec<u8>, Vec<u8>)>,
-    /// The header of the state at which the layer was sealed.
+    /// The table header as of the moment when this buffer was sealed.
     header: TableHeader,
 }
 
 #[derive(Clone, Default, Serialize, Deserialize)]
 struct TableHeader {
     version: u8,
-    /// The snapshot format, which tells `Blocks` from `CidBlocks`.
+    /// The snapshot format number, which distinguishes a list written by `Blocks` from one written by `CidBlocks`.
     kind: u8,
     /// The sizes of [`STORED_SETS`].
     counts: [u64; 3],
@@ -99,23 +100,24 @@ struct TableHeader {
 }
 
 pub(crate) struct BufferedRowTable {
-    /// Read it through [`table`](Self::table). `None` for rows in memory, and once they are closed.
+    /// The backing table; access it through [`table`](Self::table). `None` if the block list is in memory, or has been
+    /// closed.
     table: Option<Arc<dyn Table>>,
-    /// Stays set after [`close`](Self::close), or the member would mistake its unsaved rows for a state that needs no
-    /// sync.
+    /// Whether the block list is backed by a table. Stays true after [`close`](Self::close), or the member would
+    /// mistake its unsaved changes for an in-memory state that needs no sync.
     has_table: bool,
     gaps: RowGaps,
     pub(crate) gauge: Arc<TableSpaceGauge>,
-    /// About the bytes of the rows that were changed since the last measurement of the volume.
+    /// The approximate number of bytes changed since the volume's free space was last measured.
     unmeasured_bytes: usize,
     kind: u8,
     recent: WriteBuffer,
-    /// The sealed layers, oldest first.
+    /// The write buffers that are sealed and waiting to be written to the table, oldest first.
     sealed: Vec<Arc<WriteBuffer>>,
     counts: BTreeMap<KeySet, u64>,
-    /// The position of the last commit.
+    /// The encoded Raft log position of the last `commit`.
     position: Option<Vec<u8>>,
-    /// Whether commands have changed the rows since then.
+    /// Whether commands have made changes since the last `commit`.
     has_uncommitted: bool,
     pub(crate) layer_rows_max: usize,
     /// The first error of the table.
@@ -142,7 +144,8 @@ impl Default for BufferedRowTable {
     }
 }
 
-/// The layers that a flush writes. It doesn't keep the table open, since the flush of the store before it may hang.
+/// The sealed write buffers that one flush writes to the table. This has no reference to the table, because the
+/// preceding flush of the block store may hang, and must not keep the table open.
 pub(crate) struct FrozenRowLayers {
     layers: Vec<Arc<WriteBuffer>>,
     pending_writes: Vec<(Key, Option<Bytes>)>,
@@ -151,12 +154,12 @@ pub(crate) struct FrozenRowLayers {
 }
 
 impl FrozenRowLayers {
-    /// Adds a pending block to the table, or removes it.
+    /// Saves a block that isn't in the store yet in the table, or removes the saved copy if `block` is `None`.
     pub(crate) fn set_pending(&mut self, key: &Key, block: Option<Bytes>) {
         self.pending_writes.push((key.clone(), block));
     }
 
-    /// One batch in key order, so that the table rewrites each page once for all layers.
+    /// Merges all buffers into one write batch in key order, so that the table rewrites each page only once.
     fn batch(&self) -> io::Result<WriteBatch> {
         let change = |key, value| match value {
             Some(value) => Change::Set { key, value },
@@ -218,7 +221,7 @@ impl BufferedRowTable {
         }
         let changes = vec![Change::RemoveRange { first: vec![TEMPORARY], end: vec![TEMPORARY + 1] }];
         rows.checked(table.write(WriteBatch { changes }))?;
-        // The log may be compacted up to the position that was just read.
+        // Flush, so that the log position that was just read is durable: the Raft log may now be compacted up to it.
         rows.checked(table.flush())?;
         rows.gauge.measure_thoroughly(table.as_ref());
         rows.check_space();
@@ -229,8 +232,8 @@ impl BufferedRowTable {
         self.has_table
     }
 
-    /// The table. Every read calls this first, so that rows which are closed or have failed return an error instead of
-    /// looking empty or complete. `None` for rows in memory.
+    /// Returns the backing table, or `None` for a block list in memory. Every read calls this first, so that a closed
+    /// or failed table gives an error instead of looking empty or complete.
     fn table(&self) -> io::Result<Option<&dyn Table>> {
         self.check().map(|()| self.table.as_deref())
     }
@@ -251,7 +254,7 @@ impl BufferedRowTable {
         }
     }
 
-    /// Returns whether that changed the set.
+    /// Adds `key` to `set` or removes it, according to `is_present`. Returns whether the set changed.
     pub(crate) fn set(&mut self, set: KeySet, key: &Key, is_present: bool) -> io::Result<bool> {
         let is_change = self.contains(set, key)? != is_present;
         if is_change {
@@ -260,7 +263,7 @@ impl BufferedRowTable {
         Ok(is_change)
     }
 
-    /// As [`set`](Self::set), for a caller who knows that it is a change.
+    /// As [`set`](Self::set), but skips the lookup. The caller must know that the key's presence really changes.
     pub(crate) fn change(&mut self, set: KeySet, key: Key, is_present: bool) {
         if is_present {
             self.gaps.fill(|| set.row(key.as_bytes()));
@@ -269,13 +272,13 @@ impl BufferedRowTable {
         let count = self.counts.entry(set).or_default();
         let keys = self.recent.sets.entry(set).or_default();
         *count = if is_present { count.saturating_add(1) } else { count.saturating_sub(1) };
-        // Two changes in one layer cancel each other.
+        // If the current buffer already has a change for this key, it is the opposite one, so the two cancel out.
         if keys.remove(&key).is_none() {
             keys.insert(key, is_present);
         }
     }
 
-    /// Forgets a set that is never used again.
+    /// Deletes all keys of `set`. The set must never be used again.
     pub(crate) fn drop_set(&mut self, set: KeySet) {
         self.recent.sets.remove(&set);
         if self.counts.remove(&set).is_some() && self.has_table() {
@@ -283,7 +286,8 @@ impl BufferedRowTable {
         }
     }
 
-    /// About `limit` keys that follow `after`. Even an empty page may have a next one.
+    /// Returns a page of about `limit` keys of `set` that sort after `after`. Even an empty page may be followed by
+    /// another.
     pub(crate) fn page(&self, set: KeySet, after: Option<&Key>, limit: usize) -> io::Result<KeyPage> {
         let table = self.table()?;
         if self.count(set) == 0 {
@@ -336,7 +340,8 @@ impl BufferedRowTable {
         }
     }
 
-    /// Decides whether the state may grow, from the last measurement.
+    /// Recomputes whether the table's volume counts as full, from the last free space measurement and the size of the
+    /// unsaved changes.
     pub(crate) fn check_space(&self) {
         let add = |sum: UnsavedChangesSize, layer: UnsavedChangesSize| UnsavedChangesSize {
             rows: sum.rows + layer.rows,
@@ -345,8 +350,8 @@ impl BufferedRowTable {
         self.gauge.update_verdict(self.layers().map(WriteBuffer::size).fold(UnsavedChangesSize::default(), add));
     }
 
-    /// Returns a closure that measures the volume, and needs no lock. Call [`check_space`](Self::check_space)
-    /// afterwards.
+    /// Returns a closure that measures the free space of the table's volume, and can run without the tracker's lock.
+    /// Call [`check_space`](Self::check_space) afterwards.
     pub(crate) fn measurer(&self) -> impl FnOnce() + use<> {
         let table = self.table.clone();
         let gauge = Arc::clone(&self.gauge);
@@ -366,7 +371,8 @@ impl BufferedRowTable {
         self.has_table() && (rows >= self.layer_rows_max || self.gauge.is_buffer_full(self.recent.size()))
     }
 
-    /// Ends the recent layer, if there is a table for it.
+    /// Seals the current write buffer, so that the next flush writes it to the table, and starts a new one. Does
+    /// nothing without a table.
     pub(crate) fn seal(&mut self, is_extended: bool) {
         if self.has_table() {
             self.recent.header = TableHeader {
@@ -383,13 +389,14 @@ impl BufferedRowTable {
         self.sealed.len()
     }
 
-    /// `None` if no layer is sealed.
+    /// Returns the sealed write buffers for a flush to write, or `None` if there are none.
     pub(crate) fn sealed_rows(&self) -> Option<FrozenRowLayers> {
         let is_extended = self.sealed.last()?.header.version == EXTENDED_VERSION;
         Some(FrozenRowLayers { layers: self.sealed.clone(), pending_writes: Vec::new(), is_extended })
     }
 
-    /// Returns a closure that makes sealed rows durable, and needs no lock. Call [`forget`](Self::forget) afterwards.
+    /// Returns a closure that durably writes sealed buffers to the table, and can run without the tracker's lock. Call
+    /// [`forget`](Self::forget) afterwards.
     pub(crate) fn writer(&self) -> impl FnOnce(&FrozenRowLayers) -> io::Result<()> + use<> {
         let failure = Arc::clone(&self.failure);
         let rows = Self { table: self.table.clone(), gauge: Arc::clone(&self.gauge), failure, ..Self::default() };
@@ -409,15 +416,15 @@ impl BufferedRowTable {
         }
     }
 
-    /// Drops the layers that the table now has.
+    /// Drops the sealed buffers that have been written to the table.
     pub(crate) fn forget(&mut self, written: &FrozenRowLayers) {
         self.sealed.drain(..written.layers.len().min(self.sealed.len()));
-        // There are no more gaps than unsaved rows.
+        // Reset the cached ranges of removed keys at each save, so that they never outnumber the unsaved changes.
         self.gaps = RowGaps::default();
         self.check_space();
     }
 
-    /// Releases the table, although a call of the store that hangs may keep these rows alive.
+    /// Releases the table explicitly, because a hanging call to the block store may keep this value from being dropped.
     pub(crate) fn close(&mut self) {
         self.failure.get_or_init(|| blockraft_raft::ErrorKind::Failed.saying("the member has stopped"));
         self.table = None;
@@ -431,7 +438,7 @@ impl BufferedRowTable {
         result.map_err(|error| io::Error::other(self.failure.get_or_init(|| list_failed(&error)).clone()))
     }
 
-    /// The layers, oldest first.
+    /// Iterates over the write buffers, oldest first: the sealed ones, then the current one.
     fn layers(&self) -> impl DoubleEndedIterator<Item = &WriteBuffer> {
         self.sealed.iter().map(Arc::as_ref).chain([&self.recent])
     }
@@ -457,9 +464,11 @@ impl WriteBuffer {
     }
 }
 
-/// About 9 MiB. In a larger layer, more rows share the write of a table's page.
+/// The number of changed rows at which a write buffer is full: about 9 MiB. With a larger buffer, more rows share each
+/// page write of the table.
 const LAYER_ROWS_MAX: usize = 1 << 17;
-/// Every this many bytes of a record count as one more row.
+/// The assumed size of a table row in bytes. When a write buffer's size is estimated, a large value counts as one extra
+/// row per this many bytes.
 const ROW_BYTES: usize = 64;
 
 /// The volume is measured again after this many changed bytes, since each measurement costs a system call.

@@ -51,7 +51,8 @@ impl SnapshotFormat {
 }
 
 impl<B: BlockStoreBackend> BlockStoreReplica<B> {
-    /// With `lost`, the snapshot omits and counts the blocks that no member has. Otherwise they fail it.
+    /// Takes a full snapshot, including block contents. If `lost` is given, blocks that no member has are omitted and
+    /// counted in it. Otherwise such a block makes the snapshot fail.
     pub(crate) fn snapshot(self: &Arc<Self>, lost: Option<Arc<AtomicU64>>) -> Snapshot {
         let frozen = FrozenBlockList::new(self, true);
         let replica = Arc::clone(self);
@@ -76,8 +77,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         }
     }
 
-    /// A snapshot of the list that, together with a copy of the store, makes a complete backup. It contains only the
-    /// blocks that a full store hasn't accepted.
+    /// A snapshot of the list that, together with a copy of the store, makes a complete backup. The only block contents
+    /// in it are those that the store refused for lack of space.
     fn backup_without_blocks(self: &Arc<Self>) -> Snapshot {
         let frozen = FrozenBlockList::new(self, false);
         let tracker = self.tracker.read();
@@ -95,7 +96,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         })
     }
 
-    /// Makes the blocks that were pending at `mark` durable, and returns those for which the store has no space.
+    /// Writes the blocks that were queued before `mark` to the store, and flushes it. Returns the blocks for which the
+    /// store has no space.
     fn flush_pending(self: &Arc<Self>, mark: u64) -> io::Result<Vec<B::Block>> {
         self.offload(move |replica| {
             replica.store_pending(mark)?;
@@ -108,12 +110,13 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         let is_in_memory = !self.tracker.read().list().rows.has_table();
         let frozen = (self.is_durable && is_in_memory).then(|| FrozenBlockList::new(self, false))?;
         let mark = self.tracker.read().pending_mark();
-        // A removal or a repair may run concurrently with this call. Whatever it takes out of these sets is flushed
-        // below.
+        // A concurrent removal or repair may take keys out of these two sets. That is safe, because the flush below
+        // makes its writes durable before the snapshot is written.
         let deleted = self.keys(KeySet::Deleted, None).collect::<io::Result<Vec<Key>>>();
         let missing = self.keys(KeySet::Missing, None).collect::<io::Result<Vec<Key>>>();
         Some(Snapshot::of_bytes(move |out| {
-            // The log is compacted after this snapshot, and can then no longer replace a lost write.
+            // Flush the store first: the log is compacted after this snapshot, so a write that the store loses could no
+            // longer be replayed.
             let pending = frozen.replica.flush_pending(mark)?;
             let missing = missing?;
             let format = if missing.is_empty() { SnapshotFormat::Local } else { SnapshotFormat::LocalWithMissing };
@@ -172,7 +175,8 @@ impl<B: BlockStoreBackend> FrozenBlockList<B> {
             written += keys.len() as u64;
             Snapshot::of_items(keys).write_to(out)?;
         }
-        // The entries have no count, but only a failure can have cut them short.
+        // The application's entries have no count to check, but only a table failure can have truncated them, so check
+        // for that.
         self.replica.tracker.read().list().rows.check()?;
         self.check_count(written)
     }
@@ -197,7 +201,8 @@ impl<B: BlockStoreBackend> FrozenBlockList<B> {
                         B::delete_command(B::parse(key)?)
                     }
                     (Err(error), _) => {
-                        // Without threads nothing waits for a repair, so all damage is queued for the next attempt.
+                        // A member without threads can't wait for a repair here. So read all remaining blocks, which
+                        // queues every damaged one for repair before the next snapshot attempt.
                         if replica.thread_timeout().is_none() && replica.tracker.read().has_task() {
                             let later = unread.cloned().chain(pages.map_while(Result::ok).flatten());
                             later.for_each(|key| drop(replica.read_blocking(&key)));

@@ -28,8 +28,8 @@ use crate::replica::needs_restart;
 /// Your commands, and what they do to an ordered key-value state and to the blocks.
 ///
 /// The library stores that state, and takes care of snapshots, restarts and repairs. [`CidBlocks::with_state`] makes an
-/// application of it, and [`StateNode`](crate::StateNode) has the calls. `docs/rust/block-state.md` in the repository
-/// builds a program.
+/// application of it, and [`StateNode`](crate::StateNode) provides the methods to execute commands.
+/// `docs/rust/block-state.md` in the repository builds a program.
 ///
 /// # Example
 ///
@@ -106,8 +106,9 @@ impl<S: CidStore> CidBlocks<S> {
     /// Adds the state and the commands of `L`. That state is kept wherever the list of blocks is, so with
     /// [`on_disk`](Self::on_disk) it may have any size.
     ///
-    /// An existing group can switch to it one member at a time. Its new commands are refused until all members have. Its
-    /// blocks are [held](crate::BlockNode#holds) by `BlockNode`, so the logic can't delete them.
+    /// An existing group can switch to it one member at a time. Its new commands are refused until all members have
+    /// switched. The group's existing blocks are [held](crate::BlockNode#holds) by `BlockNode`, so the logic can't
+    /// delete them.
     #[must_use]
     pub const fn with_state<L: StateLogic>(self) -> BlocksWithState<L, S> {
         BlocksWithState { blocks: self, logic: PhantomData }
@@ -115,13 +116,13 @@ impl<S: CidStore> CidBlocks<S> {
 }
 
 impl<L: StateLogic, S: CidStore> BlocksWithState<L, S> {
-    /// The keys and values.
+    /// Returns a read-only view of the application's key-value state.
     #[must_use]
     pub fn state(&self) -> State<'_> {
         State::new(&self.blocks)
     }
 
-    /// The blocks.
+    /// Returns the replicated blocks, for reading.
     #[must_use]
     pub const fn blocks(&self) -> &CidBlocks<S> {
         &self.blocks
@@ -134,7 +135,7 @@ impl<L: StateLogic, S: CidStore> BlocksWithState<L, S> {
     pub fn holders(&self, cid: &Cid) -> Option<BlockHolders> {
         let tracker = self.blocks.0.tracker.read();
         let list = tracker.list();
-        // If the list can't be read, the member discards this result, and stops.
+        // Discarding the error is safe: if the block list can't be read, the member stops and discards this result.
         let is_held = |holder| list.is_held(&key(cid), holder).ok();
         list.rules().holds?;
         Some(BlockHolders { logic: is_held(Holder::Logic)?, block_node: is_held(Holder::BlockNode)? })

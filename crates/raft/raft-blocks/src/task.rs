@@ -28,7 +28,7 @@ impl<B: BlockStoreBackend> StoreTask<B> {
         Self { repairs: RepairBatch::new(Arc::clone(&replica), Arc::clone(&peers)), replica, peers }
     }
 
-    /// Returns only if the store or the list has failed.
+    /// Runs the background jobs and repairs. Returns only if the store or the block list has failed.
     pub(crate) async fn run(self) -> io::Error {
         let mut running = FuturesUnordered::new();
         let mut announced = None;
@@ -74,7 +74,7 @@ impl<B: BlockStoreBackend> StoreTask<B> {
         Ok(())
     }
 
-    /// Returns false if the job should be repeated after a pause. An error stops the member.
+    /// Runs `job` once. Returns false if it should be repeated after a pause. An error stops the member.
     async fn attempt(&self, job: StoreJob) -> io::Result<bool> {
         let replica = &self.replica;
         if matches!(job, StoreJob::Store | StoreJob::Remove | StoreJob::Flush) {
@@ -128,7 +128,8 @@ impl<B: BlockStoreBackend> Drop for StoreTask<B> {
     }
 }
 
-/// Deletes the files of the last deletes, before a shutdown. The member's last save then stores the pending blocks.
+/// Removes the files of recently deleted blocks before a shutdown. Blocks that aren't in the store yet are written
+/// afterwards, when the member saves its state for the last time.
 pub(crate) async fn finish<B: BlockStoreBackend>(replica: Arc<BlockStoreReplica<B>>, peers: Arc<Peers>) {
     if replica.tracker.read().list().rows.count(KeySet::Deleted) > 0 {
         if !replica.tracker.read().has_caught_up() && timeout(LAST_CATCH_UP, peers.caught_up()).await.is_ok() {
@@ -137,7 +138,8 @@ pub(crate) async fn finish<B: BlockStoreBackend>(replica: Arc<BlockStoreReplica<
         if replica.tracker.read().has_unsaved_deletes() {
             save(&replica, &peers).await;
         }
-        // The first call also waits for a removal that the task has left running.
+        // Remove files until none is due. The first call also waits for any removal that the background task has left
+        // running.
         while replica.spawn(BlockStoreReplica::remove_some).await.is_ok() && replica.tracker.read().is_removal_due() {}
     }
     if replica.tracker.read().has_stale_rows() {
@@ -163,7 +165,8 @@ async fn save<B: BlockStoreBackend>(replica: &BlockStoreReplica<B>, peers: &Peer
     false
 }
 
-/// The member's directory may be full for a while.
+/// Returns whether the store's ownership label and record were updated. An error is only logged, so that the job is
+/// retried: the member's directory may be temporarily full.
 fn is_recorded(result: io::Result<()>) -> bool {
     result.inspect_err(|error| warn!(%error, "block_store_not_labelled")).is_ok()
 }
@@ -171,5 +174,6 @@ fn is_recorded(result: io::Result<()>) -> bool {
 /// How often the task polls for changes that it isn't notified of, such as a peer's report.
 const TICK: Duration = Duration::from_secs(1);
 
-/// How long a shutdown right after a start waits for the member to catch up, which its deletes need.
+/// How long a shutdown waits for a just-started member to catch up with the log, which it must do before it removes the
+/// files of deleted blocks.
 const LAST_CATCH_UP: Duration = Duration::from_millis(100);

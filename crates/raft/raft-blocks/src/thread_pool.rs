@@ -17,7 +17,8 @@ pub(crate) struct StoreThreads {
     pub(crate) ended: Condvar,
     pub(crate) is_stopping: AtomicBool,
     pub(crate) is_given_up: AtomicBool,
-    /// The reads and snapshots that no thread is working on.
+    /// The state of callers' unfinished reads and snapshots while no thread is working on them. It is dropped when the
+    /// member stops.
     pub(crate) parking: Arc<ParkedValues>,
 }
 

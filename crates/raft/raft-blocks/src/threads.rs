@@ -27,8 +27,8 @@ use crate::parking::ParkingTicket;
 use crate::replica::BlockStoreReplica;
 use crate::thread_pool::RunningThreadGuard;
 
-/// A replica for another thread. The fields are dropped in order, so the store is released before the count of running
-/// threads is decremented.
+/// A reference to the replica for a worker thread, which counts that thread as running. The fields are dropped in
+/// order, so the store is released before the count is decremented.
 struct WorkerReplica<B: BlockStoreBackend> {
     replica: Arc<BlockStoreReplica<B>>,
     _counted: RunningThreadGuard,
@@ -48,7 +48,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// Blocks until a call of the store has finished.
     pub(crate) fn wait<T>(&self, call: impl Future<Output = T>) -> T {
         let _context = self.runtime.as_ref().map(Handle::enter);
-        // The caller can't yield, so tokio's cooperative budget would never be refilled.
+        // Disable tokio's cooperative budget: this thread blocks instead of yielding, so the budget would never be
+        // refilled.
         let mut call = pin!(unconstrained(call));
         call.as_mut().now_or_never().unwrap_or_else(|| block_in_place(|| block_on(call)))
     }
@@ -78,13 +79,14 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
                 Arc::clone(&worker.replica.threads).run(move || drop(sender.send(worker.run(work))))?;
                 return result.await.map_err(|_| io::Error::other(PANICKED))?;
             }
-            // Nothing else would interrupt a long series of calls.
+            // Yield first: without worker threads, a long series of store calls would otherwise starve the other tasks.
             yield_now().await;
             work(&*replica.upgrade().ok_or_else(stopped)?)
         }
     }
 
-    /// Runs `work` for a thread that a shutdown waits for, and blocks until it has ended or the store is given up.
+    /// Runs `work` on a worker thread, and blocks until it finishes or a stopping member gives up on the store. Use it
+    /// on threads that a shutdown waits for, so that a hanging store can't block the shutdown.
     pub(crate) fn offload<T: Send + 'static>(
         self: &Arc<Self>,
         work: impl FnOnce(&Self) -> io::Result<T> + Send + 'static,
@@ -139,7 +141,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         })
     }
 
-    /// A snapshot that a caller may keep. If the member closes before the writing begins, it releases the store and fails.
+    /// Creates a snapshot that a caller may keep after the member has stopped. If the member closes before the writing
+    /// begins, the snapshot releases the store, and writing it fails.
     pub(crate) fn snapshot_until_closed(
         &self,
         write: impl FnOnce(&mut dyn Write) -> io::Result<()> + Send + 'static,
@@ -151,7 +154,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         Snapshot::of_bytes(move |out| ticket.redeem().ok_or_else(stopped)?(out))
     }
 
-    /// The request timeout, if there is a member and it has threads.
+    /// The member's request timeout; `None` if the replica isn't attached to a member, or the member runs without
+    /// threads.
     pub(crate) fn thread_timeout(&self) -> Option<Duration> {
         self.member.get().filter(|member| member.has_threads).map(|member| member.request_timeout)
     }
@@ -174,8 +178,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         }
     }
 
-    /// Gives up on a store that hangs. The hanging call is the last write of this replica, and it keeps only the store
-    /// open.
+    /// Gives up on a store that hangs: fails all further writes, and closes the block list's table. The hanging call
+    /// then keeps only the store open.
     fn give_up(&self) {
         if !self.threads.is_given_up.swap(true, Ordering::Relaxed) {
             warn!("block_store_hangs");
@@ -185,7 +189,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     }
 }
 
-/// Tells the task of a parked read that the read was dropped.
+/// Wakes the task that awaits a suspended read when the read is dropped, so that the task notices that the member has
+/// stopped.
 struct WakeOnDrop(Option<Waker>);
 
 impl Drop for WakeOnDrop {
@@ -201,7 +206,8 @@ pub(crate) fn stopped() -> io::Error {
     io::Error::other(Error::stopped())
 }
 
-/// Needs no runtime, which may be shutting down.
+/// Blocks on `future`, and returns `None` if it isn't woken for the duration `timeout`. Doesn't use the Tokio runtime,
+/// which may be shutting down.
 fn block_on_with_timeout<T>(future: impl Future<Output = T>, timeout: Duration) -> Option<T> {
     struct ThreadWaker(mpsc::SyncSender<()>);
 

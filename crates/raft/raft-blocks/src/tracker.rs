@@ -1,5 +1,5 @@
-//! The block tracker: the state machine that decides what happens to a member's copies. The crate documentation has its
-//! states and invariants.
+//! The block tracker: the state machine that decides what happens to a member's copies of blocks. The crate
+//! documentation has its states and invariants.
 //!
 //! It calls no store, peer or clock, and reads only its own [rows](crate::rows). Commands, and the results of the store's calls,
 //! are its inputs. Its output is the next [`StoreJob`], which [`work`](crate::work) and [`task`](crate::task) carry out.
@@ -48,7 +48,8 @@ use crate::list::BlockList;
 use crate::rows::{BufferedRowTable, KeySet};
 
 impl<B: BlockStoreBackend> BlockTracker<B> {
-    /// The rows, for the parts of the saved state that don't concern the member's copies.
+    /// Mutable access to the block list's storage, for saved data that doesn't concern block copies, such as the log
+    /// position and request records.
     pub(crate) const fn rows_mut(&mut self) -> &mut BufferedRowTable {
         &mut self.list.rows
     }
@@ -58,7 +59,7 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         Self::with_list(BlockList::new(BufferedRowTable::default()), is_durable)
     }
 
-    /// Creates a tracker with the list and the pending blocks that are saved in `rows`.
+    /// Creates a tracker from the block list saved in `rows`, including any saved blocks that aren't in the store yet.
     pub(crate) fn load(rows: BufferedRowTable) -> io::Result<Self> {
         let mut list = BlockList::new(rows);
         list.load()?;
@@ -109,11 +110,13 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         }
     }
 
-    /// The member is complete if every block that the report counts as missing is lost.
+    /// Reports the health of this member's store. The member counts as complete if the only blocks that it is missing
+    /// are those that no member has.
     pub(crate) fn report(&self) -> StoreReport {
         let lost = self.list.rows.count(self.lost());
         let can_be_fetched = lost < self.list.rows.count(KeySet::Missing);
-        // A pending block is a durable copy, but a member that has no space for it shouldn't take on more.
+        // While the store is full, report the blocks that wait for space as missing. They are durable in the log or the
+        // saved state, but such a member shouldn't take on more.
         let refused = if self.pending_writes.is_refused() { self.pending_writes.count() } else { 0 };
         let mut report = StoreReport::default();
         report.health.missing = self.without_durable_copy().map(|count| count + refused);
@@ -128,18 +131,20 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         report
     }
 
-    /// The listed blocks that a direct reader of the store may not find; `None` until that is known.
+    /// The number of replicated blocks that a direct reader of the store may not find; `None` until that is known.
     pub(crate) fn missing_blocks(&self) -> Option<u64> {
         self.without_durable_copy().map(|count| count + self.pending_writes.count())
     }
 
-    /// `None` while the store may lack blocks that nobody has looked for.
+    /// The number of replicated blocks of which this member has no durable copy. `None` while that is unknown, for
+    /// example before the startup check has finished.
     fn without_durable_copy(&self) -> Option<u64> {
         let is_known = self.is_checked() && self.install != RestorePhase::Listing && self.list.rows.check().is_ok();
         is_known.then_some(self.list.rows.count(KeySet::Missing) + self.unflushed.repairs)
     }
 
-    /// Whether every block that the store lacked at the start is among the missing ones, also in the saved state.
+    /// Whether the startup check is complete or unnecessary: every block that the store lacked at the start is recorded
+    /// as missing, both in memory and in the saved state.
     fn is_checked(&self) -> bool {
         matches!(self.stage, StartupPhase::Replaying { needs_check: false } | StartupPhase::Ready)
             && !self.ownership.is_joining()
@@ -149,7 +154,7 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         !matches!(self.stage, StartupPhase::Replaying { .. })
     }
 
-    /// The member has applied all entries that were committed before its start.
+    /// Records that the member has applied all entries that were committed before its start.
     pub(crate) fn caught_up(&mut self) {
         self.stage = match self.stage {
             StartupPhase::Replaying { needs_check: true } => StartupPhase::Checking { after: None },

@@ -1,4 +1,5 @@
-//! Watches the volume of a list on disk, whose free space also changes without any command.
+//! Monitors the free space of the volume that contains an on-disk block list. That space can change even while no
+//! command is applied.
 
 use core::time::Duration;
 use std::io;
@@ -11,7 +12,8 @@ use tracing::{info, warn};
 use crate::backend::BlockStoreBackend;
 use crate::replica::{BlockStoreReplica, needs_restart};
 
-/// Returns only if the state can't be saved.
+/// Measures the volume's free space every second, and announces when it becomes full or has space again. Returns only
+/// on failure, such as when the state can't be saved.
 pub(crate) async fn watch<B: BlockStoreBackend>(replica: Arc<BlockStoreReplica<B>>, peers: Arc<Peers>) -> io::Error {
     let gauge = Arc::clone(&replica.tracker.read().list().rows.gauge);
     if !gauge.is_known() {
@@ -32,7 +34,7 @@ pub(crate) async fn watch<B: BlockStoreBackend>(replica: Arc<BlockStoreReplica<B
             Ok(has_unsaved_rows) => has_unsaved_rows,
             Err(error) => return error,
         };
-        // Removals free no space until they are saved.
+        // Save the state while the volume is full: removed entries free no space until the removal is saved.
         if gauge.is_full()
             && has_unsaved_rows
             && let Err(error) = peers.save_state().await
@@ -43,7 +45,8 @@ pub(crate) async fn watch<B: BlockStoreBackend>(replica: Arc<BlockStoreReplica<B
     }
 }
 
-/// Returns whether there are unsaved rows.
+/// Measures the volume's free space, and updates its full status. Returns whether the block list has unsaved changes in
+/// its current write buffer.
 fn measure<B: BlockStoreBackend>(replica: &BlockStoreReplica<B>) -> bool {
     let measure = replica.tracker.read().list().rows.measurer();
     measure();

@@ -12,7 +12,7 @@ use crate::key::Key;
 use crate::replica::{BlockStoreReplica, needs_restart};
 
 impl<B: BlockStoreBackend> BlockStoreReplica<B> {
-    /// Returns whether each command changed the list.
+    /// Verifies and applies `commands`. Returns, for each, whether it changed the block list.
     pub(crate) fn apply(self: &Arc<Self>, commands: impl Iterator<Item = B::Command>) -> io::Result<Vec<bool>> {
         let commands = Vec::from_iter(commands);
         B::verify_all(&commands)?;
@@ -23,25 +23,26 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         self.keep_up(replies.len()).map(|()| replies)
     }
 
-    /// Called before `commands` are applied. Holds are recorded from the first command of protocol 2 that reaches the
-    /// blocks.
+    /// Starts recording who holds each block, once the first block command under protocol version 2 is about to be
+    /// applied. Call it with the number of commands before applying them.
     pub(crate) fn follow_protocol(&self, commands: usize) -> io::Result<()> {
         let has_holds = commands > 0 && blockraft_raft::internal::applied_protocol() >= 2;
         if has_holds { self.tracker.write().record_holds() } else { Ok(()) }
     }
 
-    /// For [`App::apply`](blockraft_raft::App::apply), which can't return an error.
+    /// Applies one command, and panics on failure, because [`App::apply`](blockraft_raft::App::apply) can't return an
+    /// error.
     #[expect(clippy::panic, reason = "returning the error as a reply would make the replicas diverge")]
     pub(crate) fn apply_one(self: &Arc<Self>, command: B::Command) -> bool {
         self.apply([command].into_iter()).unwrap_or_else(|error| panic!("{}", needs_restart(error))) == [true]
     }
 
-    /// Called after `commands` were applied. It leaves the store's writes to the background task, if there is one and
-    /// it keeps up.
+    /// Performs the store writes and backpressure that follow applying `commands` commands. The writes are left to the
+    /// background task if there is one and it keeps up.
     pub(crate) fn keep_up(self: &Arc<Self>, commands: usize) -> io::Result<()> {
         self.check_failure()?;
         if self.tracker.read().writes_at_once() {
-            // Deletes come first, since they may make space.
+            // Remove deleted blocks before writing new ones, since that may free the space that they need.
             self.offload(|replica| replica.remove_all().and_then(|()| replica.store_pending(u64::MAX)))?;
         } else if self.tracker.read().has_backlog() {
             self.offload(|replica| {
@@ -70,7 +71,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         if must_flush { self.offload(Self::flush) } else { Ok(()) }
     }
 
-    /// Stores the blocks that were pending before `mark`. Returns false if the store had no space for them.
+    /// Writes the blocks that were queued before `mark` to the store. Returns false if the store had no space for them.
     pub(crate) fn store_pending(&self, mark: u64) -> io::Result<bool> {
         loop {
             match self.store_batch(mark)? {
@@ -121,7 +122,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
 
     pub(crate) fn delete_untracked(&self, keys: impl Iterator<Item = Key>) -> io::Result<()> {
         self.identify_if_undecided()?;
-        // The keys may come from a listing that holds a lock of the store.
+        // Collect all keys before deleting any: the iterator may be a listing that holds one of the store's locks.
         for part in Vec::from_iter(keys).chunks(PAGE_KEYS) {
             let _writing = self.writes.lock();
             let keys = self.tracker.write().begin_removal_of(part)?;
@@ -137,7 +138,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         deleted
     }
 
-    /// Makes all earlier writes durable, and then the sealed rows. The caller must not hold `writes`.
+    /// Makes all earlier writes to the store durable, and then writes the block list's sealed changes to the table. The
+    /// caller must not hold the `writes` lock.
     pub(crate) fn flush(&self) -> io::Result<()> {
         let _one_at_a_time = self.flushing.lock();
         let mut tried = 0;
@@ -153,7 +155,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         if self.is_durable {
             self.write(self.store.flush(), false)?;
         }
-        // A concurrent write may have received the error of the sync.
+        // Wait for any concurrent write before checking for failure: the store may have reported a sync error to that
+        // write instead of this flush.
         drop(self.writes.lock());
         self.check_failure()?;
         if let Some(rows) = &flush.rows {

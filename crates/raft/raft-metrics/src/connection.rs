@@ -10,8 +10,8 @@ use crate::stops::MemberStopMetrics;
 
 /// Reports the metrics of `node` from now on. Install the recorder first: without one, nothing is recorded.
 ///
-/// The connection starts no task, and doesn't keep the member alive. When the member stops, all its gauges become NaN,
-/// and `blockraft_stops_total` counts the reason.
+/// This starts no task, and doesn't keep the member alive. When the member stops, all its gauges become NaN, and
+/// `blockraft_stops_total` counts the reason.
 ///
 /// # Errors
 /// [`Invalid`](blockraft_raft::ErrorKind::Invalid) if the member is already connected, or has another observer.

@@ -38,7 +38,8 @@ impl MetricsRegistry {
     }
 }
 
-/// The label of a variant. A kind of error that `blockraft-raft` adds later thus gets its own label.
+/// Converts an enum variant's `Debug` name to snake case, for use as a label value. So an error kind that
+/// `blockraft-raft` adds later automatically gets its own label value.
 pub(crate) fn snake_case(variant: &dyn Debug) -> String {
     let mut label = String::new();
     for letter in format!("{variant:?}").chars() {

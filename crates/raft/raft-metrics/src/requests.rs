@@ -39,7 +39,8 @@ fn counter(registry: &MetricsRegistry, kind: RequestKind, outcome: RequestOutcom
     registry.counter("blockraft_requests_total", help, &[("kind", &snake_case(&kind)), ("outcome", &outcome)])
 }
 
-/// These counters exist from the start, so that `rate` sees their first increase, and cost no lookup in the recorder.
+/// The request kinds and outcomes whose counters are registered up front, so that Prometheus's `rate` sees their first
+/// increase, and recording them needs no lookup in the recorder.
 const COMMON: [(RequestKind, RequestOutcome); 7] = [
     (RequestKind::Write, RequestOutcome::Ok),
     (RequestKind::Read, RequestOutcome::Ok),

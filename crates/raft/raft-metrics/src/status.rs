@@ -13,12 +13,12 @@ pub(crate) struct StatusMetrics {
     info: Gauge,
     roles: [(Role, Gauge); 5],
     gauges: [(StatusValueFn, Gauge); 6],
-    /// Each counter with the last status value that was added to it. A restarted member thus continues its
-    /// predecessor's counters.
+    /// Each counter, with the function that reads its total from the status, and the total recorded so far. Only
+    /// increases are added, so a restarted member continues the counters of its previous run.
     counters: [(StatusValueFn, Counter, u64); 2],
     leader_changes: Counter,
     backlog: Gauge,
-    /// The last term whose leader was counted.
+    /// The last term for which `leader_changes` was incremented.
     counted: Option<Term>,
     /// The metrics of all current and former peers. The facade can't remove a series, so one that no longer applies is
     /// set to NaN.
@@ -63,7 +63,8 @@ impl StatusMetrics {
     }
 
     pub(crate) fn record(&mut self, status: &MemberStatus) {
-        // The facade can't remove a series. With its last value, a deleted group would raise alerts for ever.
+        // Set the gauges of a stopped member to NaN. The `metrics` facade can't remove a series, and stale values of a
+        // deleted group would raise alerts for ever.
         let set = |gauge: &Gauge, value: f64| gauge.set(if status.has_stopped { f64::NAN } else { value });
         set(&self.info, 1.0);
         for (role, gauge) in &self.roles {

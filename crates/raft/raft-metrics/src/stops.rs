@@ -7,7 +7,8 @@ use crate::registry::{MetricsRegistry, snake_case};
 
 pub(crate) struct MemberStopMetrics {
     registry: MetricsRegistry,
-    /// These counters exist from the start, so that `increase` sees the first failure.
+    /// The counters for failure reasons. They are registered up front, so that Prometheus's `increase` sees the first
+    /// failure.
     failures: [(ErrorKind, Counter); 4],
 }
 

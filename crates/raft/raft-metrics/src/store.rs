@@ -12,7 +12,8 @@ pub(crate) struct StoreMetrics {
     working: Gauge,
     full: Gauge,
     repaired: Counter,
-    /// The repairs that were added to the counter. A restarted member thus continues its predecessor's counter.
+    /// The number of repairs already added to `repaired`. Only increases are added, so a restarted member continues the
+    /// counter of its previous run.
     added: u64,
 }
 

@@ -8,9 +8,11 @@ use crate::error::{Error, ErrorKind};
 use crate::running_member::RunningMember;
 
 impl<A: App> RunningMember<A> {
-    /// Fails if `address` is new for the member, and is known to lead elsewhere.
+    /// Fails if `address` differs from the member's recorded address, and a probe shows that it doesn't reach that
+    /// member.
     ///
-    /// A connection to the member proves nothing: the member may have dialled it, or it may use the old address.
+    /// An existing connection to the member doesn't validate the address: the member may have opened that connection,
+    /// or it may use the old address.
     pub(crate) async fn check_address(
         &self,
         node: NodeId,
@@ -30,7 +32,8 @@ impl<A: App> RunningMember<A> {
                      empty storage as {} or higher",
                     membership.next_id().max(NodeId(node.0.saturating_add(1)))
                 ))),
-            // A member that is down may start there later, and a new one may be reachable only from other members.
+            // A failed probe is an error only for a member that is connected. One that is down may start at this
+            // address later, and a new one may be reachable only from other members.
             PeerProbeOutcome::Failed(cause) if membership.incarnation(node).is_some() && self.is_connected(node) => {
                 Err(ErrorKind::Unavailable.saying(format_args!(
                     "member {node} is running, but can't be reached at {address} ({cause}), so it keeps its address: \

@@ -55,7 +55,7 @@ impl<A: App> RaftNode<A> {
     ///
     /// # Errors
     /// [`ErrorKind::Invalid`] for a voter, which needs [`demote_member`](Self::demote_member), and
-    /// [`ErrorKind::Unsupported`] for a program below the [group version](Self::group_version). After
+    /// [`ErrorKind::Unsupported`] if the learner's version is below the [group version](Self::group_version). After
     /// [`ErrorKind::Unavailable`] the change may have begun: repeat the call.
     #[doc(alias = "add_nonvoter", alias = "add_non_voting", alias = "observer")]
     pub async fn add_learner(&self, id: NodeId, address: impl fmt::Display) -> Result<(), Error> {
@@ -65,8 +65,8 @@ impl<A: App> RaftNode<A> {
 
     /// Makes the voter `id` the leader, and returns once it leads. Works on every member.
     ///
-    /// The transfer starts when `id` is connected and has applied the earlier commands. Commands wait during the transfer.
-    /// A member whose log is full is refused.
+    /// The transfer starts when `id` is connected and has applied the earlier commands. Commands wait during the
+    /// transfer. A transfer to a member whose log is full is refused.
     ///
     /// The choice overrides [priorities](crate::Builder::leader_priority) until the term of `id` ends: when it stops,
     /// fails, can't keep up, or is replaced by another transfer. That also holds if `id` leads already, once it has
@@ -82,7 +82,8 @@ impl<A: App> RaftNode<A> {
         self.until_stopped(running.requests.transfer_leadership(&plan, deadline)).await.map(drop)
     }
 
-    /// Waits for a fresh configuration, but not for the state machine, which must not block an operator's request.
+    /// Waits until this member's view of the membership is up to date. Doesn't wait for the state machine, which must
+    /// not block an operator's request.
     pub(crate) async fn with_fresh_membership(&self) -> Result<Arc<RunningMember<A>>, Error> {
         self.in_time(async {
             let running = self.shared().running().await?;
@@ -101,7 +102,7 @@ impl<A: App> RaftNode<A> {
     }
 }
 
-/// A transfer to a voter that must hold the log up to `goal`.
+/// A leadership transfer to the voter `to`, which must first have caught up to the log index `goal`.
 struct LeaderTransfer<'a, A: App> {
     running: &'a RunningMember<A>,
     to: NodeId,
@@ -109,12 +110,13 @@ struct LeaderTransfer<'a, A: App> {
 }
 
 impl<A: App> LeaderTransfer<'_, A> {
-    /// Only the leader knows the logs of the others, but every member knows what they have applied.
+    /// Whether `peer` hasn't caught up to `goal`. Every member can check the peer's applied index, but only the leader
+    /// can also check its log.
     fn is_behind(&self, peer: &PeerHealth) -> bool {
         if peer.last_applied.is_some_and(|applied| applied < self.goal) {
             return true;
         }
-        // `PeerHealth::connected` already covers a silent peer.
+        // Pass `u32::MAX` to disable the check for a silent peer, which `PeerHealth::connected` already covers.
         peer.match_index.is_some()
             && self.running.driver.status().core.check_successor(peer.id, self.goal, u32::MAX).is_err()
     }

@@ -29,33 +29,35 @@ pub(crate) struct WriteAdmissionControl {
     /// The number of commands that this member has sent and applied, but a majority hasn't applied yet, by log index.
     ahead: VecDeque<(LogIndex, usize)>,
     ahead_commands: usize,
-    /// The latencies of the newest batches. A single writer predicts by the median, so that one pause or election
-    /// causes no refusals.
+    /// The latencies of this member's last three batches. A member that is the only writer predicts the next latency by
+    /// their median, so that one pause or election causes no refusals.
     latencies: [Duration; 3],
     last_response: Option<Instant>,
     began: Option<Instant>,
-    /// Whether the next batch is delayed. Set from the start of a long batch until the next sample or response.
+    /// Whether the next batch is held back, so that two batches don't start together. Set from the start of a
+    /// long-running batch until the next backlog sample or response.
     is_staggering: bool,
-    /// The start of the last batch that had no other batch of this member ahead of it.
+    /// The start time of the last batch that was sent while this member had no other commands in flight.
     began_alone: Option<Instant>,
-    /// How long the batch of `began_alone` took to reach the state machine.
+    /// The transit time of the batch that started at `began_alone`: how long it took to reach the state machine.
     travel: Duration,
     /// The duration of the last apply. A batch's latency minus this duration gives `travel`.
     last_apply: Duration,
 }
 
-/// This member's part of the group's window.
+/// This member's share of the admission window: how many commands it may have in flight, and how they are divided into
+/// batches.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct WriteAdmissionWindow {
     pub(crate) commands: usize,
-    /// The commands that count against the window now.
+    /// The number of this member's commands that are sent, but not yet applied by both this member and a majority.
     used: usize,
     queued: usize,
     /// The number of batches among which the window is divided.
     batches: usize,
-    /// The batch size: a batch with this many commands accepts no further call.
+    /// The target batch size: once a batch has this many commands, no further client request is added to it.
     pub(crate) batch: usize,
-    /// The number of calls that a batch may always contain.
+    /// The number of client requests that a batch may always contain, regardless of their size.
     calls_min: usize,
     is_closed: bool,
     /// Whether other members have sent most of the recent commands.
@@ -63,11 +65,11 @@ pub(crate) struct WriteAdmissionWindow {
     per_command: Duration,
 }
 
-/// The commands of this member that it hasn't applied yet.
+/// Counts the commands submitted at this member that it hasn't applied yet.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PendingCommands {
     pub(crate) batches: usize,
-    /// The commands in the batches that have been sent.
+    /// The number of commands in the batches that have been sent.
     pub(crate) sent: usize,
     pub(crate) bytes: usize,
     pub(crate) queued: usize,
@@ -77,8 +79,9 @@ impl WriteAdmissionControl {
     pub(crate) fn new(request_timeout: Duration) -> Self {
         Self {
             request_timeout,
-            // The estimator remembers two windows. With only one, a member would overestimate its share just after its
-            // own batch, which is when it sends the next batch.
+            // The estimator's memory is one request timeout, which is twice the admission window. With only one window,
+            // a member would overestimate its share of the commands just after its own batch, which is when it sends
+            // the next batch.
             estimator: ApplyCostEstimator::new(request_timeout),
             backlog: ApplyBacklogTracker::new(request_timeout),
             ahead: VecDeque::new(),
@@ -118,7 +121,8 @@ impl WriteAdmissionControl {
         let equal_share = 1.0 / self.backlog.members() as f64;
         let share = self.estimator.own_share(equal_share, per_command, now);
         let time = self.request_timeout.mul_f64(WINDOW * (EQUAL_PART * equal_share + (1.0 - EQUAL_PART) * share));
-        // A member that is clearly faster than the majority learns from reports what the majority has applied.
+        // A member that applies clearly faster than the majority must wait for the voters' backlog reports to learn
+        // what the majority has applied, so allow for that delay.
         let is_ahead = own_cost.per_command.mul_f64(1.0 + COST_NOISE) < per_command;
         let report_delay = if is_ahead { sample_interval(self.request_timeout) } else { Duration::ZERO };
         // A second batch keeps the group busy while the first is in transit. But use only one batch if the fixed cost
@@ -139,7 +143,8 @@ impl WriteAdmissionControl {
             queued,
             batches,
             batch: commands.div_ceil(batches).min(tried),
-            // Only batches of different sizes reveal a fixed cost.
+            // Until the fixed cost of an apply call is known, allow two client requests per batch: only batches of
+            // different sizes reveal that cost.
             calls_min: if self.estimator.knows_fixed_cost() { 1 } else { 2 },
             is_closed: is_behind || self.is_staggering || !has_slot,
             has_others,
@@ -147,28 +152,30 @@ impl WriteAdmissionControl {
         }
     }
 
-    /// How long a command of a member that is ahead of the majority counts against the window without being queued at
-    /// the majority: its transit time, the wait for the majority's next sample, and the wait for the member's own
-    /// sample. The member's replies don't wait for the majority, so its window can be that much larger.
+    /// The extra time for which a command counts against the admission window if this member applies faster than the
+    /// majority: the command's transit time, plus one backlog sample interval at the majority and one at this member.
+    /// The command isn't queued at the majority during that time, and this member's replies don't wait for the
+    /// majority, so its window can be that much larger.
     fn time_in_transit(&self) -> Duration {
         self.travel.min(self.request_timeout.mul_f64(NEEDED_MAX - WINDOW)) + 2 * sample_interval(self.request_timeout)
     }
 
-    /// The maximum number of commands in a batch. It grows with the recently measured commands, since commands that
-    /// weren't measured lately may cost much more than earlier ones.
+    /// The maximum number of commands in a batch. It grows with the number of recently applied commands, since without
+    /// recent measurements, new commands may cost much more than estimated.
     fn tried(&self, now: Instant) -> usize {
         FIRST_COMMANDS_MAX.max((GROWTH_MAX * self.estimator.recent_commands(now)) as usize)
     }
 
-    /// The maximum number of waiting committed commands that are applied together, to share the fixed cost. They take
-    /// no longer than a single writer's batch, so that replies, reads and a shutdown wait no longer either.
+    /// The maximum number of committed commands that are combined into one apply call, to share its fixed cost. The
+    /// call then takes no longer than one batch of a sole writer, so that replies, reads and a shutdown wait no longer
+    /// either.
     pub(crate) fn joined_commands_max(&self, now: Instant) -> usize {
         let time = self.request_timeout.mul_f64(WINDOW / BATCHES as f64);
         self.estimator.cost().map_or(0, |cost| (time.div_duration_f64(cost.per_command) as usize).min(self.tried(now)))
     }
 
-    /// Whether an extra batch may start. If batches take long, as at a distant member, more of them start at even
-    /// intervals. Commands would otherwise wait for most of a round trip.
+    /// Whether a batch may start beyond the usual number in flight. If latency is high, as at a distant member, extra
+    /// batches start at even intervals. Commands would otherwise wait for most of a round trip.
     fn has_further_slot(&self, pending: PendingCommands, now: Instant) -> bool {
         let interval = self.latency(now) / BATCHES_MAX as u32;
         let is_due = self.began.is_none_or(|began| interval <= now.saturating_duration_since(began));
@@ -183,12 +190,12 @@ impl WriteAdmissionControl {
         if self.is_moving(now) { latencies[1] } else { Duration::ZERO }
     }
 
-    /// The time that a command must have left before its timeout to be sent in the next batch. A fresh command always
-    /// has it.
+    /// The minimum time that a queued command must have left before its timeout to be sent in the next batch. A newly
+    /// submitted command always has enough.
     pub(crate) fn time_needed(&self, window: &WriteAdmissionWindow, now: Instant) -> Duration {
-        // Other members' batches make the latency vary from round to round. The variation counts in proportion to their
-        // share of the commands, and in full from a share of one half. A latency above twice the median is treated as a
-        // pause.
+        // Predict the latency as the median plus its variation, which other members' batches cause. The variation is
+        // weighted by those members' share of the commands, and counts in full from a share of one half. Latencies are
+        // capped at twice the median, since longer ones are treated as one-off pauses.
         let median = self.latency(now);
         let longest = self.latencies.into_iter().max().unwrap_or_default().min(2 * median);
         let weight = if window.has_others { 1.0 } else { 2.0 * self.estimator.others_share(window.per_command, now) };
@@ -196,7 +203,8 @@ impl WriteAdmissionControl {
         let commands = window.used.max(window.commands.min(window.used + window.queued.min(window.batch)));
         let work = window.per_command.saturating_mul(commands.try_into().unwrap_or(u32::MAX));
         let needed = latency.mul_f64(LATENCY_MARGIN).max(work.min(self.request_timeout).mul_f64(WORK_MARGIN));
-        // A member that is nearly too far behind sends only fresh commands.
+        // If this member's own apply backlog is close to its limit, require so much remaining time that only newly
+        // submitted commands are sent.
         let own_work = self.backlog.own_work().min(self.request_timeout.mul_f64(OWN_BACKLOG_MAX));
         let behind = own_work.mul_f64(LATENCY_MARGIN);
         let is_behind = self.request_timeout.mul_f64(WINDOW) < own_work;
@@ -218,14 +226,14 @@ impl WriteAdmissionControl {
         self.backlog.own().max(self.backlog.majority_delay())
     }
 
-    /// Whether the backlog fills at least half of the group's window.
+    /// Whether the apply backlog is at least half of the admission window, that is, a quarter of the request timeout.
     pub(crate) fn is_backlogged(&self) -> bool {
         self.request_timeout.mul_f64(WINDOW / 2.0) <= self.backlog()
     }
 
     /// Records the start of a batch. Two batches that start together are applied and responded to together, and leave
-    /// the group idle for a round trip. So the next one waits a moment, if that is little compared to the work of this
-    /// one.
+    /// the group idle for a round trip. So the next batch is briefly delayed, if the delay is short compared to this
+    /// batch's apply time.
     pub(crate) fn began(&mut self, window: &WriteAdmissionWindow, commands: usize, now: Instant) {
         self.began = Some(now);
         if window.used == 0 {
@@ -235,7 +243,7 @@ impl WriteAdmissionControl {
         self.is_staggering = 2 * sample_interval(self.request_timeout) <= work;
     }
 
-    /// Records a call of this member's state machine.
+    /// Records the measurement of one apply call of this member's state machine.
     pub(crate) fn applied(&mut self, apply: ApplySample, now: Instant) {
         self.estimator.record(apply, now);
         self.last_apply = apply.time;
@@ -286,21 +294,24 @@ impl WriteAdmissionControl {
 }
 
 impl WriteAdmissionWindow {
-    /// Whether a batch may begin with a call of `commands`. A call that exceeds the window is sent alone.
+    /// Whether a new batch may start with a client request of `commands` commands. A request that exceeds the window is
+    /// sent alone.
     pub(crate) fn admits(&self, commands: usize) -> bool {
-        // Waiting for space keeps batches from splitting into ever smaller ones. The slack covers a second batch that
-        // exceeded its size by most of a call, and an eighth for noise in the cost. A window of odd size needs a slack
-        // of at least one.
+        // Wait until the window has space for nearly a full batch, so that batches don't split into ever smaller ones.
+        // The slack allows for the other batch having exceeded its size by most of a request, and for an eighth of
+        // noise in the cost estimate. A window of odd size needs a slack of at least one.
         let excess = if self.batches > 1 { commands.saturating_sub(1) } else { 0 };
         let slack = self.batch.div_ceil(8) + excess;
         let wanted = commands.max(self.queued.min(self.batch.saturating_sub(slack)));
         !self.is_closed && (self.used == 0 || self.used + wanted <= self.commands)
     }
 
-    /// Whether a batch that has `calls` calls with `commands` commands accepts a further call of `next` commands.
+    /// Whether a batch that already has `calls` client requests, with `commands` commands in total, may take another
+    /// request of `next` commands.
     pub(crate) fn takes(&self, calls: usize, commands: usize, next: usize) -> bool {
         let total = self.used + commands + next;
-        // A single writer's only batch may exceed its size only if a second one still fits, or the group would idle.
+        // If this is the sole writer's only batch, let it exceed the batch size only if the window still has space for
+        // another such request. Otherwise no second batch could start, and the group would idle.
         let is_alone = self.used == 0 && !self.has_others;
         let spare = if is_alone && self.batch < commands + next { next } else { 0 };
         calls < self.calls_min || commands < self.batch && total + spare <= self.commands
@@ -314,12 +325,12 @@ const BATCHES: usize = 2;
 /// of a window, which is half of the time that it may wait.
 pub(crate) const BATCHES_MAX: usize = 4;
 
-/// A call that exceeds this size has a batch of its own.
+/// The maximum size of a batch in bytes. A single client request that exceeds it gets a batch of its own.
 pub(crate) const BATCH_BYTES_MAX: usize = 1 << 20;
 
-/// The group's window, as a share of the request timeout. A larger window covers a longer round trip, and a smaller one
-/// a larger error in the cost. At one half, commands that cost twice as much as measured still get their response in
-/// time.
+/// The admission window: the apply time that the group's in-flight commands may need, as a fraction of the request
+/// timeout. A larger window covers a longer round trip, and a smaller one a larger error in the cost. At one half,
+/// commands that cost twice as much as measured still get their response in time.
 const WINDOW: f64 = 0.5;
 
 /// This fraction of the window is divided equally among the members, and the rest by each member's share of the recent
@@ -327,33 +338,36 @@ const WINDOW: f64 = 0.5;
 /// a quarter of the way towards equal parts.
 const EQUAL_PART: f64 = 0.25;
 
-/// The maximum time that a command must have left to be sent, as a share of the request timeout. This value divides the
-/// time outside the window equally between queueing and prediction errors.
+/// The upper limit on the time that a command is required to have left before its timeout in order to be sent, as a
+/// fraction of the request timeout. This value divides the time outside the window equally between queueing and
+/// prediction errors.
 const NEEDED_MAX: f64 = WINDOW.midpoint(1.0);
 
-/// A command must have this multiple of the measured latency left, which reaches `NEEDED_MAX` when the group's window
-/// is full.
+/// A command is sent only if the time left before its timeout is at least this multiple of the measured latency. That
+/// product reaches `NEEDED_MAX` when the group's window is full.
 const LATENCY_MARGIN: f64 = NEEDED_MAX / WINDOW;
 
-/// A command must also have left this multiple of the work that its member has sent ahead of it. A burst raises that
-/// work before it raises any latency. Other members' batches don't vary that work, so half the margin suffices.
+/// A command is sent only if the time left before its timeout is also at least this multiple of the estimated apply
+/// time of this member's commands ahead of it. A burst raises that estimate before it raises any measured latency.
+/// Other members' batches don't affect the estimate, so half the margin of `LATENCY_MARGIN` suffices.
 const WORK_MARGIN: f64 = LATENCY_MARGIN.midpoint(1.0);
 
-/// A member with a longer backlog, as a share of the request timeout, is slower than the majority. It sends nothing,
-/// since it would compute the replies too late. This is halfway between the window and `NEEDED_MAX`.
+/// The maximum apply backlog at which a member still sends commands, as a fraction of the request timeout. A member
+/// with a longer backlog is slower than the majority, and would compute the replies too late. The value is halfway
+/// between `WINDOW` and `NEEDED_MAX`.
 const OWN_BACKLOG_MAX: f64 = WINDOW.midpoint(NEEDED_MAX);
 
-/// Measured costs differ by up to this share between equally fast members.
+/// The relative amount by which the measured apply times of equally fast members may differ.
 const COST_NOISE: f64 = 1.0 / 8.0;
 
-/// A batch may always take this multiple of the fixed cost, since smaller batches would only pay the fixed cost more
-/// often.
+/// The minimum apply time that the window allows each batch, as a multiple of the fixed cost of an apply call. Smaller
+/// batches would only pay that cost more often.
 const FIXED_COSTS_MIN: f64 = 1.5;
 
 /// The size of a batch while nothing is known about the cost of commands.
 const FIRST_COMMANDS_MAX: usize = 32;
 
-/// A batch has at most this multiple of the recently measured commands.
+/// The maximum batch size, as a multiple of the number of recently applied commands.
 const GROWTH_MAX: f64 = 16.0;
 
 /// The window size if commands take no measurable time.

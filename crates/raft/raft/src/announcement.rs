@@ -1,4 +1,4 @@
-//! The versions of its program and its group that a member announces in the body of a message's frame.
+//! A member's announcement of its own version and the group's version, sent in the body of a message's frame.
 //!
 //! Release 0.7.0 ignores the body, and sends none. A message and its body arrive together, so a message without one proves that
 //! its sender has protocol 1.
@@ -12,9 +12,10 @@ use crate::versions::Version;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct VersionAnnouncement {
     pub(crate) own: Version,
-    /// [`Version::FIRST`] without a group.
+    /// The group's version; [`Version::FIRST`] if the sender has no group yet.
     pub(crate) group: Version,
-    /// Sent only with a response: the sender's command type, and those of its members that lack some of its commands.
+    /// The structure of the sender's command type, and of the command types of members that lack some of its commands.
+    /// Sent only with a response.
     pub(crate) commands: Vec<Shape>,
 }
 
@@ -23,7 +24,8 @@ impl VersionAnnouncement {
         Self { own, group, commands: Vec::new() }
     }
 
-    /// Empty for a sender of protocol 1.
+    /// Encodes the announcement. The result is empty if this member uses protocol version 1, which has no
+    /// announcements.
     pub(crate) fn encode(&self) -> Vec<u8> {
         if self.own.announces() { postcard::to_vec(self).unwrap_or_default() } else { Vec::new() }
     }
@@ -32,7 +34,7 @@ impl VersionAnnouncement {
         postcard::take_from_bytes(body).ok().map(|(announcement, _)| announcement)
     }
 
-    /// The protocol of the sender of a message.
+    /// Returns the protocol version of a message's sender, given the message's announcement, if it had one.
     pub(crate) fn protocol_of(announced: Option<&Self>) -> u32 {
         announced.map_or(Version::FIRST.protocol, |announced| announced.own.protocol)
     }

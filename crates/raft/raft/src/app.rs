@@ -31,7 +31,8 @@ pub trait App: Send + Sync + 'static {
     /// [`without_type_check`](crate::Builder::without_type_check).
     type Command: Serialize + DeserializeOwned;
 
-    /// The result of a command. The member that took the command computes the reply, so no reply crosses the network.
+    /// The result of a command. The member at which the command was submitted computes the reply, so no reply crosses
+    /// the network.
     type Reply: Send + 'static;
 
     /// Applies a committed command. After a restart, the commands since the last stored state are applied again.
@@ -122,7 +123,7 @@ pub trait App: Send + Sync + 'static {
         self.snapshot()
     }
 
-    /// The block store that this state lists blocks of, such as one of `blockraft-raft-blocks`.
+    /// The external block store whose blocks this state refers to, such as one of `blockraft-raft-blocks`.
     ///
     /// With it, members catch up by fetching only the blocks that they lack, repair their stores, and refuse puts while a store
     /// is full. If your `App` contains such a store, return the store's value through [`ExternalData::wrap`].
@@ -149,7 +150,8 @@ pub trait App: Send + Sync + 'static {
         None
     }
 
-    /// The version of this program. Once all members have run it at the same time, an older program can't be a member.
+    /// The application's version number. Once all members have run this version at the same time, a build with a lower
+    /// one can't be a member.
     fn app_version(&self) -> u32 {
         0
     }
@@ -209,7 +211,8 @@ pub trait App: Send + Sync + 'static {
         0
     }
 
-    /// The type of the replies that are part of the state.
+    /// Describes the reply type if replies are stored in the state, as with `Deduplicated`, so that changes to that
+    /// type can be detected.
     #[doc(hidden)]
     fn stored_reply(&self) -> Option<StoredType> {
         None
@@ -224,7 +227,7 @@ pub(crate) fn incomplete_batch() -> io::Error {
 ///
 /// A position is an opaque record of a few hundred bytes. Any error stops the member.
 pub trait Database {
-    /// The position of the last commit that the database holds; `None` in a new database.
+    /// Returns the log position that was stored by the last `commit`; `None` in a new database.
     ///
     /// # Errors
     /// The database can't be read.
@@ -251,7 +254,7 @@ pub trait Database {
         None
     }
 
-    /// Whether this is a block list on disk, which keeps no state of an application that wraps it.
+    /// Whether this database is an on-disk block list, which doesn't persist the state of an application that wraps it.
     #[doc(hidden)]
     fn is_block_list(&mut self) -> bool {
         false

@@ -16,21 +16,22 @@ use crate::batch::BatchId;
 use crate::snapshot::{decode, encode};
 use crate::storage::identity::birth;
 
-/// The last applied entry, and what the entries up to there say about members and batches.
+/// The position of the last applied entry, with the membership and the executed batch numbers as of that entry.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct AppliedState {
     pub(crate) position: Position,
     pub(crate) chain: ChainDigest,
     pub(crate) membership: Membership,
     pub(crate) membership_index: LogIndex,
-    /// The last executed batch of each member.
+    /// The sequence number of each member's last executed batch.
     executed: BTreeMap<NodeId, SessionSequenceNumber>,
-    /// Whether the state came from another member. Only then may the local log end before `position`.
+    /// Whether the state was installed from a snapshot, with no entry applied since. Only then may the local log end
+    /// before `position`.
     pub(crate) is_installed: bool,
 }
 
 impl AppliedState {
-    /// The state before the first entry.
+    /// Creates the state of a group that hasn't applied any entry yet.
     pub(crate) fn new(genesis: Membership) -> Self {
         let Anchor { position, chain } = birth(&genesis);
         let membership_index = LogIndex::ZERO;
@@ -53,9 +54,10 @@ impl AppliedState {
         }
     }
 
-    /// Whether to execute a batch. The numbers of a member's executed batches only rise, so a duplicate has no effect.
+    /// Returns whether `batch` should be executed, and if so records its sequence number. That number must exceed the
+    /// proposer's last executed one, so a duplicate has no effect.
     ///
-    /// A removed member has no number any more, and its late batches are refused.
+    /// Late batches from a removed member are refused, since its sequence number is no longer stored.
     pub(crate) fn admit(&mut self, batch: BatchId) -> bool {
         let is_new = self.executed(batch.node) < batch.sequence && self.membership.incarnation(batch.node).is_some();
         if is_new {
@@ -68,7 +70,7 @@ impl AppliedState {
         self.executed.get(&node).copied().unwrap_or_default()
     }
 
-    /// The record for a database.
+    /// Encodes this state for storage in the application's database.
     pub(crate) fn to_record(&self) -> io::Result<Vec<u8>> {
         encode(&(RECORD_VERSION, self))
     }

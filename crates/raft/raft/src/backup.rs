@@ -1,11 +1,11 @@
-//! Backups, which are snapshot files outside the data directory, and the first state of a group that starts from one.
+//! Writes backups, which are snapshot files outside the data directory, and restores a new group from one.
 //!
 //! The body has the group version, the application's bytes, a [description](Description) of their types, and four bytes with
 //! the length of that description. Format 2 has no description, and format 1 no group version either. Format 4 is format 3 for a
 //! backup without the blocks.
 //!
-//! A restore keeps the index and the body, replaces the other metadata, and takes effect when
-//! `identity` records the new group. Until then, a start deletes `restoring`.
+//! A restore keeps the index and the body, replaces the other metadata, and takes effect when the file `identity`
+//! records the new group. If the member restarts before that, it deletes the unfinished file `restoring`.
 
 use core::sync::atomic::{AtomicU64, Ordering};
 use std::fs::{self, File};
@@ -43,8 +43,9 @@ impl<A: App> RaftNode<A> {
     /// The backup contains every command that any member acknowledged before this call. Commands continue while it is
     /// written. An existing file is replaced only by a complete backup that was synced and read back. The directory must exist.
     ///
-    /// A backup of a block store only names the blocks that [no member has](crate::BlockHealth::lost). It then logs a warning,
-    /// and refuses to replace an existing file. It fails if an [unrecognised store](Self::accept_store) may hide such a block.
+    /// If a block store has blocks that [no member has](crate::BlockHealth::lost), the backup lists them without their
+    /// data. The call then logs a warning, and refuses to replace an existing file. It fails if an [unrecognised
+    /// store](Self::accept_store) may hide such a block.
     ///
     /// # Errors
     /// As [`read`](Self::read), also if the member stops before the backup is complete. [`ErrorKind::Invalid`] if `path` is
@@ -55,7 +56,8 @@ impl<A: App> RaftNode<A> {
         self.back_up(path.into(), BackupScope::All).await
     }
 
-    /// As [`backup`](Self::backup), with only the list of a durable block store's blocks, and the state beside them.
+    /// As [`backup`](Self::backup), but omits the block data of a durable block store: the file has only the block list
+    /// and the rest of the state.
     ///
     /// The blocks are in this member's store when the call returns: copy that store next. To restore, start a member on the copy with
     /// [`bootstrap_from`](crate::Builder::bootstrap_from) and `take_over_store`. It verifies each listed block, and reports
@@ -83,17 +85,19 @@ impl<A: App> RaftNode<A> {
         let write = move |_: &dyn FileStore| {
             destination.check()?;
             let (applied, snapshot) = freeze(&running.state, &destination)?;
-            // Read after the freeze, since the state may contain commands of a version that was just reached.
+            // Read the group version after freezing the state, which may contain commands of a version that was reached
+            // just now.
             let version = running.health.versions.heard();
             let written = destination.write(&applied, version, snapshot, &schema).and_then(|()| {
-                // A stop closes the snapshot's data sources, and an application may mistake that for the end of the
-                // data.
+                // Don't publish the backup if the member is stopping: that closes the snapshot's data sources, which an
+                // application may mistake for the end of the data.
                 if running.state.is_stopping() { Err(io::ErrorKind::Interrupted.into()) } else { destination.publish() }
             });
             written.inspect_err(|_| drop(fs::remove_file(&destination.unfinished))).map(|()| applied.position.index)
         };
         let written = with_files(&flusher.files, write).await;
-        // Release the flusher early, because a stop of the member waits for it.
+        // Release the flusher before awaiting `stopped`, because the member can't finish stopping while the flusher is
+        // in use.
         drop(flusher);
         match written {
             Ok(index) => Ok(index),
@@ -131,7 +135,8 @@ fn freeze<A: App>(state: &Arc<AppState<A>>, destination: &BackupDestination) -> 
     Ok((applied, reporting_losses(snapshot, lost, destination.path.clone())))
 }
 
-/// An earlier backup may have the only copy of a lost block, so a backup without that block replaces no file.
+/// Wraps `snapshot` so that it logs a warning if it lacks lost blocks, or fails if `path` exists as well: the earlier
+/// backup there may have the only copy of those blocks.
 fn reporting_losses(snapshot: Snapshot, lost: Arc<AtomicU64>, path: PathBuf) -> Snapshot {
     Snapshot::of_bytes(move |out| {
         snapshot.write_to(out)?;
@@ -149,7 +154,7 @@ fn reporting_losses(snapshot: Snapshot, lost: Arc<AtomicU64>, path: PathBuf) -> 
 /// Where a backup is written.
 struct BackupDestination {
     path: PathBuf,
-    /// The file's name until it is checked.
+    /// The temporary path of the backup until it has been written and verified.
     unfinished: PathBuf,
     content: BackupScope,
 }
@@ -207,18 +212,19 @@ impl BackupDestination {
     }
 
     fn publish(&self) -> io::Result<()> {
-        // Another backup may have taken the path meanwhile.
+        // Check the destination again, since a concurrent backup may have been written to it meanwhile.
         self.check()?;
         durable_file::rename(&self.unfinished, &self.path)
     }
 }
 
-/// Carries an error of the kind [`ErrorKind::Invalid`] through [`with_files`].
+/// Wraps an [`ErrorKind::Invalid`] error in an `io::Error`, so that it can be returned through [`with_files`].
 fn invalid(text: impl core::fmt::Display) -> io::Error {
     io::Error::other(ErrorKind::Invalid.saying(text))
 }
 
-/// The types of the program that wrote a backup, and those of its items.
+/// The type schema stored in a backup: the application's command and reply types, and the types of the snapshot's
+/// items.
 type Description = (ProgramTypes, ItemTypes);
 
 pub(crate) fn encode(
@@ -245,7 +251,7 @@ pub(crate) fn encode(
     checked_file::encode(append, format, applied, body)
 }
 
-/// Reads the whole backup in [`RECEIVED`], and returns its version and its description.
+/// Verifies the checksum of the backup file [`RECEIVED`], and returns the backup's group version and type description.
 fn verify(files: &dyn FileStore) -> io::Result<(u32, Option<Description>)> {
     checked_file::verify(files, RECEIVED)?;
     Ok((open(files)?.1, description(files)?.map(|(description, _)| description)))
@@ -261,7 +267,8 @@ pub(crate) fn open(files: &dyn FileStore) -> io::Result<(Position, u32, impl Buf
     Ok((Position { term: Term(term), index }, version, body.take(rest)))
 }
 
-/// The description in the backup in [`RECEIVED`], and the bytes that it takes at the end of the body.
+/// Reads the type description of the backup file [`RECEIVED`], if its format has one. Also returns how many bytes it
+/// occupies at the end of the body.
 fn description(files: &dyn FileStore) -> io::Result<Option<(Description, u64)>> {
     if checked_file::open_up_to::<AppliedState>(WITHOUT_BLOCKS_FORMAT, files, RECEIVED)?.0 < DESCRIBED_FORMAT {
         return Ok(None);
@@ -276,10 +283,10 @@ fn description(files: &dyn FileStore) -> io::Result<Option<(Description, u64)>> 
     Ok(Some((snapshot::decode(&bytes)?, u64::from(length) + 4)))
 }
 
-/// A verified backup, whose bytes can't change unnoticed.
+/// A backup whose checksum has been verified. Reading it fails if the file has changed since.
 pub(crate) struct VerifiedBackup {
     path: PathBuf,
-    /// The file store that has the backup under the name [`RECEIVED`].
+    /// The file store from which the backup is read, under the name [`RECEIVED`].
     source: Arc<dyn FileStore>,
 }
 
@@ -366,6 +373,6 @@ const DESCRIBED_FORMAT: u8 = 3;
 /// The backup format with the same layout as `DESCRIBED_FORMAT`, for [`BackupScope::WithoutBlocks`].
 const WITHOUT_BLOCKS_FORMAT: u8 = 4;
 
-/// Terms serve as fencing tokens, so a restored group's term must exceed the old group's, even after forced recoveries
-/// of the old group.
+/// The number of terms that a restored group skips. Terms serve as fencing tokens, so its term must exceed the old
+/// group's, even after forced recoveries of the old group.
 const RESTORE_TERMS_AHEAD: u64 = 1_000 * TERMS_AHEAD;

@@ -14,7 +14,7 @@ use crate::external::command::OriginalCommand;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct BatchId {
     pub(crate) node: NodeId,
-    /// The process whose callers wait for the replies.
+    /// Identifies the process that proposed the batch, whose callers wait for the replies.
     pub(crate) boot: BootNonce,
     pub(crate) sequence: SessionSequenceNumber,
 }
@@ -23,7 +23,8 @@ pub(crate) struct BatchId {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct BatchHeader {
     pub(crate) id: BatchId,
-    /// An index that the proposer had applied at least the retention time of request ids ago.
+    /// The retention horizon for request ids: a log index that the proposer had already applied one retention period
+    /// ago.
     ///
     /// `None` in format 1, the only one that release 0.7.0 reads. Proposers write format 2 from protocol 2 on.
     pub(crate) horizon: Option<LogIndex>,
@@ -41,7 +42,8 @@ impl BatchHeader {
     }
 }
 
-/// Writes the format, the id and any horizon in postcard's encoding, then each command after four bytes of length.
+/// Encodes a batch: the format, the id and the optional horizon with postcard, then each command with a four-byte
+/// length prefix.
 pub(crate) fn encode<'a>(
     BatchHeader { id, horizon }: BatchHeader,
     commands: impl Iterator<Item = &'a [u8]> + Clone,
@@ -60,7 +62,7 @@ pub(crate) fn encode<'a>(
     body.into()
 }
 
-/// Reads the header and the commands.
+/// Decodes a batch into its header and an iterator over its encoded commands.
 pub(crate) fn decode(body: &[u8]) -> io::Result<(BatchHeader, impl Iterator<Item = io::Result<&[u8]>>)> {
     let unknown = || io::Error::other("the entry has an unknown format: upgrade this member");
     let (header, mut rest) = BatchHeader::take_from(body).ok_or_else(unknown)?;
@@ -75,40 +77,43 @@ pub(crate) fn decode(body: &[u8]) -> io::Result<(BatchHeader, impl Iterator<Item
     Ok((header, commands))
 }
 
-/// The entry at which members freeze their states for a comparison. No member executes a batch with the number zero.
+/// Encodes a marker: the log entry at which all members freeze their state for `compare_replicas`. It is an empty batch
+/// with sequence number zero, which no member executes.
 pub(crate) fn marker(requester: NodeId, token: u64) -> Bytes {
     let id = BatchId { node: requester, boot: BootNonce(token), sequence: SessionSequenceNumber(0) };
     encode(BatchHeader { id, horizon: None }, core::iter::empty())
 }
 
-/// The requester and the token, if `entry` is a marker.
+/// Returns the requesting member and the comparison's token, if `entry` is a marker for `compare_replicas`.
 pub(crate) fn as_marker(entry: &Entry) -> Option<(NodeId, u64)> {
     let is_short = entry.body.len() <= HEADER_BYTES_MAX && entry.head.kind == EntryKind::Command;
     let (BatchHeader { id, .. }, _) = is_short.then(|| decode(&entry.body))?.ok()?;
     (id.sequence == SessionSequenceNumber(0)).then_some((id.node, id.boot.0))
 }
 
-/// The encoded commands of one call, which always share a batch.
+/// The encoded commands of one `append_entry` or `append_entries` call. They always go into the same batch.
 pub(crate) struct EncodedCallCommands {
-    /// [`PREFIX_BYTES_MAX`] spare bytes, and then the commands.
+    /// [`PREFIX_BYTES_MAX`] bytes reserved for a batch header, followed by the encoded commands.
     pub(crate) bytes: Vec<u8>,
-    /// Replaces `bytes` once a batch shares them.
+    /// Takes over the buffer from `bytes` once `share_as_batch` has turned it into a batch.
     pub(crate) shared: Option<Bytes>,
     /// Where in `bytes` each command but the first begins.
     pub(crate) splits: Vec<usize>,
-    /// The commands that the application wants back, by their indexes in the call.
+    /// Unencoded copies of commands, with their positions in the call. This member applies a copy instead of decoding
+    /// the command again.
     pub(crate) originals: Vec<(usize, OriginalCommand)>,
     pub(crate) adds_blocks: bool,
     /// The kind of the first command.
     pub(crate) kind: CommandKind,
     /// The kinds of the other commands.
     pub(crate) later_kinds: Vec<CommandKind>,
-    /// How long the caller waits beyond the request timeout, once the commands may be in a log.
+    /// How long the caller keeps waiting after the request timeout, if the commands may already have been appended to a
+    /// log.
     pub(crate) extra_wait: Duration,
 }
 
 impl EncodedCallCommands {
-    /// A call to whose `bytes` the first command is still to be appended.
+    /// Creates an empty buffer. The caller must append the first command to `bytes`.
     pub(crate) fn new() -> Self {
         let mut bytes = Vec::with_capacity(PREFIX_BYTES_MAX + 64);
         bytes.resize(PREFIX_BYTES_MAX, 0);
@@ -124,7 +129,7 @@ impl EncodedCallCommands {
         }
     }
 
-    /// The kind of each command.
+    /// Returns the kind of each command, in order.
     pub(crate) fn kinds(&self) -> impl Iterator<Item = CommandKind> {
         core::iter::once(self.kind).chain(self.later_kinds.iter().copied())
     }
@@ -153,14 +158,14 @@ impl EncodedCallCommands {
         ranges.filter_map(|(start, end)| bytes.get(start..end))
     }
 
-    /// The size that counts against [`COMMAND_BYTES_MAX`].
+    /// Returns the size of the commands in bytes, as limited by [`COMMAND_BYTES_MAX`].
     pub(crate) const fn size(&self) -> usize {
         let bytes = if let Some(shared) = &self.shared { shared.len() } else { self.bytes.len() };
         bytes - PREFIX_BYTES_MAX + 4 * self.splits.len()
     }
 }
 
-/// The most bytes of an encoded command: a little less than 4 MiB, so that its entry fits a frame.
+/// The maximum size of an encoded command: a little less than 4 MiB, so that its log entry fits into a network frame.
 pub const COMMAND_BYTES_MAX: usize = (4 << 20) - 64;
 
 /// The error for a command of at least `bytes` bytes, which exceeds [`COMMAND_BYTES_MAX`].

@@ -1,4 +1,4 @@
-//! How a member on an empty storage finds its group: it asks its peers in rounds, and [`Bootstrap`] decides.
+//! How a member on an empty storage finds its group: it polls its peers repeatedly, and [`Bootstrap`] decides.
 //!
 //! The member with the lowest listed id bootstraps the group after two identical polls in which all listed members were empty.
 //! Any other member starts only when the initial configuration, or a committed one, contains its incarnation. A wiped member
@@ -28,7 +28,7 @@ pub(crate) struct BootstrapTask<'a> {
     pub(crate) version: Version,
     pub(crate) schema: &'a MemberTypeSchema,
     pub(crate) listed: &'a BTreeMap<NodeId, PeerAddress>,
-    /// Why this member takes part in no bootstrap.
+    /// The reason why this member must not bootstrap a new group, if there is one.
     pub(crate) veto: Option<&'a str>,
     pub(crate) transport: &'a dyn Transport,
 }
@@ -36,8 +36,8 @@ pub(crate) struct BootstrapTask<'a> {
 type BootstrapRound = BTreeMap<NodeId, (Incarnation, InquiryResponse, Option<VersionAnnouncement>)>;
 
 impl BootstrapTask<'_> {
-    /// Waits until this member bootstraps a group, or a group's configuration names it. Returns the group's first
-    /// configuration, and its versions.
+    /// Waits until this member bootstraps a group, or an existing group's configuration includes it. Returns the
+    /// group's initial configuration, and its application and protocol versions.
     pub(crate) async fn genesis(&self, delay: Duration) -> Result<(Membership, Version), Error> {
         if !delay.is_zero() {
             info!(?delay, "waiting_for_former_peers_before_founding_a_group");
@@ -85,7 +85,8 @@ impl BootstrapTask<'_> {
         }
     }
 
-    /// Notes the command types of the listed members, and returns the versions that all of them run.
+    /// Records the command types of the initial members, and returns the highest application and protocol versions that
+    /// all of them support.
     fn bootstrap_version(&self, round: &BootstrapRound) -> Version {
         let initial_members = round.iter().filter(|(node, _)| self.listed.contains_key(node));
         let announcements = initial_members.map(|(_, (.., announced))| announced.as_ref());
@@ -94,7 +95,8 @@ impl BootstrapTask<'_> {
         versions.fold(self.version, Version::lowest)
     }
 
-    /// Notes the command types in the group of `member`, and returns the group's versions.
+    /// Records the command types used in the group of `member`, and returns that group's versions. Fails if this member
+    /// is too old for them.
     fn of_group(&self, member: NodeId, announced: Option<&VersionAnnouncement>) -> Result<Version, Error> {
         self.schema.members.presume_as(member);
         let Some(VersionAnnouncement { group, commands, .. }) = announced else { return Ok(Version::FIRST) };
@@ -102,7 +104,7 @@ impl BootstrapTask<'_> {
         self.version.require(*group).map(|()| *group)
     }
 
-    /// Asks all connected peers, and responds to their inquiries meanwhile.
+    /// Runs one poll: asks all connected peers about their group, and responds to their inquiries meanwhile.
     async fn ask_all(&self, number: u64) -> Result<BootstrapRound, Error> {
         let peers = self.transport.peers().into_iter();
         let mut awaited: BTreeSet<NodeId> = peers.filter_map(|peer| Some(peer.connected?.node)).collect();
@@ -138,7 +140,8 @@ impl BootstrapTask<'_> {
                 }
                 Some(Message::Answer { round, answer: response }) if round == number => {
                     awaited.remove(&from.node);
-                    // A member's types come in a separate message, which may be lost.
+                    // End the poll early only if the member's type schema has arrived too. It comes in a separate
+                    // message, which may be lost.
                     if matches!(response, InquiryResponse::Member { .. }) && !self.schema.awaits_types(from.node) {
                         return Ok([(from.node, (from.incarnation, response, announced))].into());
                     }
@@ -160,8 +163,8 @@ impl BootstrapTask<'_> {
         VersionAnnouncement::new(self.version, Version::FIRST)
     }
 
-    /// Fails if this member has a veto against bootstrapping and finds no group to join. That happens before it could
-    /// bootstrap one.
+    /// Fails if this member must not bootstrap (`veto`) and no listed member has a group that it could join. Runs
+    /// before each bootstrap decision.
     fn check_veto(&self, round: &BootstrapRound) -> Result<(), Error> {
         let Some(veto) = self.veto else { return Ok(()) };
         let is_empty = |node| match round.get(node) {
@@ -207,12 +210,14 @@ impl BootstrapTask<'_> {
     }
 }
 
-/// The next multiple of the shortest round, when inquiries without a response are repeated.
+/// Returns when to resend the inquiries that have no response yet: at the next multiple of `ROUND_TIME_MIN` after
+/// `began`.
 fn next_look(began: Instant, elapsed: Duration) -> Instant {
     began + ROUND_TIME_MIN * (elapsed.as_millis() / ROUND_TIME_MIN.as_millis() + 1) as u32
 }
 
-/// A running member's response to an inquiry. It is based only on a configuration that can't be rolled back.
+/// Builds a running member's response to a bootstrap inquiry. It uses only the initial or a committed configuration,
+/// since those can't be rolled back.
 pub(crate) fn member_response(
     requester: Peer,
     genesis: &Membership,
@@ -238,6 +243,7 @@ pub(crate) fn closed() -> Error {
 const ROUND_TIME_MIN: Duration = Duration::from_millis(50);
 const ROUND_TIME_MAX: Duration = Duration::from_secs(3);
 
-/// The delay before the first reminder is logged, since members never start at the same moment.
+/// The delay before the first `waiting_for_members` warning. Some waiting is normal, since members never start at the
+/// same moment.
 const FIRST_REMINDER: Duration = Duration::from_secs(5);
 const REMINDER_INTERVAL: Duration = Duration::from_secs(30);

@@ -1,4 +1,4 @@
-//! The options of a member, and its start.
+//! The builder that configures and starts a member.
 
 use core::fmt;
 use core::pin::Pin;
@@ -58,7 +58,8 @@ type OpenTransport = Box<dyn FnOnce(Binding) -> BoxFuture<io::Result<Arc<dyn Tra
 type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 impl<A: App> RaftNode<A> {
-    /// Creates a builder for the member `id`. `app` has the state before the first command, or an opened database.
+    /// Creates a builder for the member `id`. Pass `app` in its initial state, before any command, or with its database
+    /// opened.
     #[doc(alias = "new")]
     pub fn builder(id: NodeId, app: A) -> Builder<A> {
         let (members, config, origin) = Default::default();
@@ -84,8 +85,8 @@ impl<A: App> Builder<A> {
     /// Members on empty storages bootstrap a group once all of them are up and list the same ids. If a listed member has a
     /// group already, this member waits for [`RaftNode::add_member`]. Afterwards the list only gives addresses.
     ///
-    /// Without a labelled block store, members that have lost their directories look like new ones. So pass
-    /// [`bootstrap_if(false)`](Self::bootstrap_if) after the first start.
+    /// Members that have lost their directories look like new ones, unless they have a block store that is labelled
+    /// with their group. So pass [`bootstrap_if(false)`](Self::bootstrap_if) after the first start.
     #[doc(alias = "peers")]
     pub fn members(mut self, list: impl AsRef<str>) -> Self {
         self.members.extend([list.as_ref(), ","]);
@@ -94,9 +95,9 @@ impl<A: App> Builder<A> {
 
     /// Lets this member create a group on an empty storage: alone if it lists only itself, and otherwise with all listed members.
     ///
-    /// A member that has a group restarts as usual. Without this option, members bootstrap too, but a single node on disk
-    /// logs a warning, and refuses a block store that isn't empty. No member bootstraps beside a block store that has a group's
-    /// [label](Self::take_over_store), or after a failed [restore](Self::bootstrap_from).
+    /// A member that has a group restarts as usual. Without this option, members bootstrap too, but a single node on
+    /// disk logs a warning, and refuses a block store that isn't empty. A member never bootstraps if its block store
+    /// has a group's [label](Self::take_over_store), or after a failed [restore](Self::bootstrap_from).
     ///
     /// An empty directory may be a wiped one, so a single node on disk first waits five seconds for former peers to object.
     /// If they are all down, it creates a second group. To rule that out, use [`bootstrap_if`](Self::bootstrap_if).
@@ -134,14 +135,14 @@ impl<A: App> Builder<A> {
     /// Use this option to restore a backup over the old store, or to start a new group on a copy of a store. A copy of a
     /// store of the member's own group doesn't need it.
     ///
-    /// The option is harmless if it stays in a program. A member that has a group takes over no other store, and a store
-    /// whose member last started with this option isn't taken over again.
+    /// It is safe to leave the option set on later starts. A member that has a group takes over no other store, and a
+    /// store whose member last started with this option isn't taken over again.
     pub const fn take_over_store(mut self) -> Self {
         self.origin.takes_over_store = true;
         self
     }
 
-    /// Makes this member the only member of its group, after permanent quorum loss. `lost` names all other members.
+    /// Makes this member the only member of its group, after permanent quorum loss. `lost` must list all other members.
     ///
     /// Every entry in this member's log is committed. **Acknowledged commands that only the others stored are lost**,
     /// and if a majority of the old members runs again, it is a second group. Later starts with the same ids only log
@@ -229,10 +230,10 @@ impl<A: App> Builder<A> {
 
     /// Sets how much this member is preferred as the leader. The default is 0, and higher is preferred.
     ///
-    /// A leader hands over to the voter with the highest priority above its own, once that voter has been healthy and up to
-    /// date for three seconds. Commands wait during the transfer. The three seconds double, up to 384, whenever the voter
-    /// fails to take over or leads for less than 384 seconds, so an unstable member causes few moves. A leader that stops,
-    /// is removed or can't keep up also prefers a successor of high priority.
+    /// A leader hands over to the voter with the highest priority above its own, once that voter has been healthy and
+    /// up to date for three seconds. Commands wait during the transfer. This delay doubles, up to 384 seconds, whenever
+    /// the voter fails to take over or leads for less than 384 seconds, so an unstable member causes few transfers. A
+    /// leader that stops, is removed or can't keep up also prefers a successor of high priority.
     ///
     /// Elections ignore priorities: a member with a negative one can win, and leads while no better voter is healthy.
     /// [`RaftNode::transfer_leadership`] overrides the priorities for one term.
@@ -242,7 +243,8 @@ impl<A: App> Builder<A> {
         self
     }
 
-    /// For tests of mixed groups: like release 0.7.0, this member neither announces a protocol version nor reads one.
+    /// For tests of mixed-version groups: makes this member behave like release 0.7.0, which neither announces a
+    /// protocol version nor reads one.
     #[doc(hidden)]
     pub const fn with_protocol_1(mut self) -> Self {
         self.protocol = 1;
@@ -266,7 +268,8 @@ impl<A: App> Builder<A> {
         self.start_with(rand::make_rng(), |member| drop(tokio::spawn(member))).await
     }
 
-    /// For simulations: `rng` is the only randomness, and dropping the future that `spawn` gets is a crash.
+    /// As `start`, for simulations. `rng` is the member's only source of randomness. `spawn` receives the member's
+    /// task, and dropping that future simulates a crash.
     #[doc(hidden)]
     pub async fn start_with(self, mut rng: StdRng, spawn: impl FnOnce(BoxFuture<()>)) -> Result<RaftNode<A>, Error> {
         let Self {

@@ -1,4 +1,5 @@
-//! Passes the transfers of the bulk lane to the snapshot import and to the repairer.
+//! Dispatches the transfers that arrive on the bulk lane: snapshot chunks to the snapshot import, and block repair
+//! responses to the requests that await them.
 
 use std::sync::Arc;
 
@@ -9,7 +10,8 @@ use crate::external::peers::PendingResponses;
 use crate::message::Message;
 use crate::transfer::import::SnapshotChunk;
 
-/// Runs until the transport is closed. A transfer whose queue is full is dropped, and requested again.
+/// Dispatches incoming bulk transfers until the transport is closed. If the destination queue is full, the transfer is
+/// dropped, and this member requests it again.
 pub(crate) async fn dispatch(
     transport: Arc<dyn Transport>,
     chunks: mpsc::Sender<SnapshotChunk>,
@@ -25,5 +27,6 @@ pub(crate) async fn dispatch(
     }
 }
 
-/// Each receiver asks for one transfer at a time, so only duplicates queue up.
+/// The capacity of the queue of received snapshot chunks. It is small because chunks are requested one at a time, so
+/// only duplicates queue up.
 pub(crate) const QUEUED_MAX: usize = 4;

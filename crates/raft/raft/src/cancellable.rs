@@ -13,7 +13,8 @@ pub(crate) struct CancellableStream<S, F> {
 pub(crate) fn cancellable(snapshot: Snapshot, is_wanted: impl Fn(usize) -> bool + Send + 'static) -> Snapshot {
     Snapshot::of_bytes(move |stream| {
         let mut out = CancellableStream { stream, is_wanted };
-        // The application may have ignored the error, and left a gap.
+        // Check for cancellation once more: the application may have ignored a write error, which would leave a gap in
+        // the snapshot.
         snapshot.write_to(&mut out).and_then(|()| out.check(0))
     })
 }

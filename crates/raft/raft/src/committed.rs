@@ -1,7 +1,7 @@
-//! The file `committed`, which names the last entry applied before a shutdown.
+//! The file `committed`, which records the last entry applied before a shutdown.
 //!
 //! The next start applies the log up to that entry without waiting for a leader. The file is only a hint: it is ignored
-//! if it is damaged, or if the log lacks exactly that entry.
+//! if it is damaged, or if the log has no matching entry.
 
 use std::io;
 
@@ -16,13 +16,15 @@ use crate::state::{AppReplica, AppState};
 use crate::storage::files::FileStore;
 use crate::storage::identity::GROUP;
 
-/// Records the last applied entry, unless a database has stored it.
+/// Writes the last applied entry's position to the file `committed`. Does nothing for an application with a database,
+/// which stores that position itself.
 pub(crate) fn record<A: App>(state: &AppState<A>, files: &dyn FileStore) -> io::Result<()> {
     let anchor = state.change(|AppReplica { app, applied }| Ok(app.database().is_none().then(|| applied.anchor())))?;
     anchor.map_or(Ok(()), |Anchor { position, chain }| files.replace(NAME, &encode(&(position, chain))?))
 }
 
-/// Applies the log up to the recorded entry. The driver reports an unreadable or mismatched log afterwards.
+/// Applies the log up to the entry recorded in the file `committed`. Stops early without an error if the log is
+/// unreadable or doesn't match, since the driver reports that when it starts.
 pub(crate) fn replay(machine: &mut impl StateMachine, log: &dyn LogReader, files: &dyn FileStore) -> Result<(), Error> {
     let recorded = files.read(NAME).and_then(|bytes| decode::<(Position, ChainDigest)>(&bytes));
     let Ok((Position { index: last, .. }, chain)) = recorded else { return Ok(()) };

@@ -89,7 +89,7 @@ impl<A: App> RaftNode<A> {
     }
 }
 
-/// Asks all members for their progress.
+/// Drives one replica comparison: commits its marker, and polls all members until they have hashed their state.
 struct ReplicaComparisonPoll<'a, A: App> {
     running: &'a RunningMember<A>,
     token: u64,
@@ -120,7 +120,8 @@ impl<'a, A: App> ReplicaComparisonPoll<'a, A> {
         self.result()
     }
 
-    /// Polls until no connected member is awaited, or no member has been hashing for the request timeout.
+    /// Polls the members until `is_awaited` is false for all connected ones. Gives up when none has reported that it is
+    /// hashing for one request timeout.
     async fn repeat_while(&mut self, is_awaited: impl Fn(&Option<DigestProgress>) -> bool) {
         let (RunningMember { transport, machine, driver, .. }, token) = (self.running, self.token);
         let own = driver.node();

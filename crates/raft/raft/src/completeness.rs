@@ -25,13 +25,13 @@ use crate::storage::files::with_files;
 /// The members that must have all blocks before a membership change.
 #[derive(Default)]
 pub(crate) struct RequiredMembers {
-    /// Each of these members must be complete.
+    /// The learners to be promoted. Each of them must have all blocks.
     pub(crate) promoted: BTreeSet<NodeId>,
-    /// A majority of these voters must be complete, unless the set is empty.
+    /// A majority of these voters must have all blocks, unless the set is empty.
     pub(crate) voters: BTreeSet<NodeId>,
 }
 
-/// Why a member doesn't count as complete.
+/// Why a member isn't known to have all blocks.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum IncompleteMemberReason {
     Unreachable,
@@ -41,7 +41,8 @@ enum IncompleteMemberReason {
 }
 
 impl<A: App> RunningMember<A> {
-    /// Waits until `holders` are complete, for as long as one of them makes progress. The membership must be fresh.
+    /// Waits until the members required by `holders` have all blocks. Fails if none of them makes progress for the
+    /// request timeout. The caller must have refreshed the membership.
     pub(crate) async fn until_complete(&self, holders: &RequiredMembers) -> Result<(), Error> {
         let Some(store) = &self.store else { return Ok(()) };
         store.recheck_lost();
@@ -59,7 +60,8 @@ impl<A: App> RunningMember<A> {
             if has_majority && holders.promoted.iter().all(|id| !lacking.contains_key(id)) {
                 return Ok(());
             }
-            // A learner that receives a snapshot applies nothing meanwhile.
+            // A lagging learner always counts as making progress, because its applied index doesn't advance while it
+            // receives a snapshot.
             let is_progress = |(id, now): (&NodeId, &IncompleteMemberReason)| match (earlier.get(id), now) {
                 (_, IncompleteMemberReason::Behind(_)) if holders.promoted.contains(id) => true,
                 (Some(IncompleteMemberReason::Incomplete(before)), IncompleteMemberReason::Incomplete(now)) => {
@@ -106,14 +108,16 @@ impl<A: App> RunningMember<A> {
         status.report.filter(|report| !report.health.is_complete()).map(IncompleteMemberReason::Incomplete)
     }
 
-    /// The index is read first, so that the report covers at least the entries up to there.
+    /// Returns this member's applied index with its store's report. The index is read first, so that the report covers
+    /// at least the entries up to that index.
     fn store_status(&self) -> (BlockStatus, Option<StoreReport>) {
         let applied = self.driver.applied_index();
         let report = self.store.as_ref().map(|store| store.report());
         (BlockStatus { applied, report: report.as_ref().map(StoreReport::blocks) }, report)
     }
 
-    /// This member's regular report, or its response to a peer process's query.
+    /// Builds the messages that report the state of this member's block store. `responses` identifies the peer's query
+    /// that they respond to, and is `None` for the periodic report.
     pub(crate) fn store_messages(&self, responses: Option<(BootNonce, u64)>) -> Vec<Message> {
         let (status, report) = self.store_status();
         let full_store = self.store.as_ref().filter(|_| report.as_ref().is_some_and(|report| report.health.is_full));
@@ -122,7 +126,8 @@ impl<A: App> RunningMember<A> {
         condition.into_iter().chain(volume).chain([Message::Blocks { status, answers: responses }]).collect()
     }
 
-    /// A block that was lost may have been found since, so a new query makes this member ask for it again.
+    /// Sends the state of this member's block store to `requester`. A new query also makes the store search for its
+    /// lost blocks again, since a peer may have them by now.
     pub(crate) fn respond_to_block_query(&self, requester: Peer, token: u64) {
         let earlier = self.health.table.lock().block_requesters.insert(requester.node, (requester, token));
         if let Some(store) = self.store.as_ref().filter(|_| earlier != Some((requester, token))) {
@@ -137,14 +142,16 @@ impl<A: App> RunningMember<A> {
         self.health.table.lock().store_conditions.insert(from.node, (from, condition));
     }
 
-    /// The store condition that a peer's connected process last reported.
+    /// Returns the block store condition that peer `id` last reported, if the process that reported it is still
+    /// connected.
     pub(crate) fn store_condition(&self, id: NodeId) -> Option<StoreCondition> {
         let process = self.transport.peers().into_iter().find(|link| link.node == id)?.connected?;
         let table = self.health.table.lock();
         table.store_conditions.get(&id).filter(|(from, _)| *from == process).map(|(_, condition)| condition.clone())
     }
 
-    /// Records a peer's regular report, or its response to a query from this process.
+    /// Records the state of a peer's block store, from a periodic report or from the response to one of this process's
+    /// queries.
     pub(crate) fn take_block_status(&self, from: Peer, status: BlockStatus, responses: Option<(BootNonce, u64)>) {
         let mut table = self.health.table.lock();
         let Some((requester, token)) = responses else {
@@ -217,7 +224,8 @@ impl<A: App> RaftNode<A> {
     pub async fn accept_store(&self) -> Result<(), Error> {
         let running = self.in_time(self.caught_up()).await?;
         let Some(store) = running.store.clone() else { return Ok(()) };
-        // Afterwards, a start trusts the store except for the blocks that the saved state lists as missing.
+        // Wait until the store has been checked for missing blocks before saving the state. Once the store is accepted,
+        // a restart trusts it to have every block that the saved state doesn't list as missing.
         let is_checked = |_: &A| {
             let report = store.report();
             (report.is_recognised || report.health.missing.is_some()).then_some(report.is_recognised)
@@ -231,6 +239,6 @@ impl<A: App> RaftNode<A> {
     }
 }
 
-/// The pause between two queries doubles between these limits.
+/// The initial pause between two queries about the peers' blocks. It doubles up to `PAUSE_MAX`.
 const PAUSE_MIN: Duration = Duration::from_millis(5);
 const PAUSE_MAX: Duration = Duration::from_millis(200);

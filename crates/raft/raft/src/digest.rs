@@ -13,10 +13,10 @@ use xxhash_rust::xxh3::Xxh3;
 use crate::snapshot::Snapshot;
 use crate::storage::files::{FileStore, with_files};
 
-/// A member's progress in a comparison.
+/// A member's progress in a replica comparison.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum DigestProgress {
-    /// The member will freeze its state when it applies the comparison's marker.
+    /// The member is waiting for the comparison's marker entry, and will freeze its state when it applies that entry.
     Ready,
     Hashing,
     Done(LogIndex, SnapshotDigest),
@@ -32,11 +32,13 @@ pub(crate) struct SnapshotDigest {
 
 #[derive(Default)]
 pub(crate) struct DigestService {
-    /// The newest comparison of each member, this one included.
+    /// The latest replica comparison that each member has requested, including this member.
     requests: Mutex<BTreeMap<NodeId, DigestRequest>>,
-    /// The number of this member's comparisons, locked during each.
+    /// The number of replica comparisons that this member has started. Locked during each, so that only one runs at a
+    /// time.
     pub(crate) count: tokio::sync::Mutex<u64>,
-    /// The unread responses to this member's comparisons, with their tokens.
+    /// Each peer's latest unread response to a replica comparison that this member started, with the comparison's
+    /// token.
     pub(crate) responses: Mutex<BTreeMap<NodeId, (u64, DigestProgress)>>,
 }
 
@@ -49,7 +51,8 @@ struct DigestRequest {
 type FrozenState = (LogIndex, Arc<dyn FileStore>, io::Result<Snapshot>);
 
 impl DigestService {
-    /// The progress of the comparison `token` of `requester`. A new one replaces the last, and comes with the work to run.
+    /// Returns this member's progress in the comparison that `requester` identifies by `token`. A new token replaces
+    /// the requester's previous comparison, and also returns a future that the caller must run to hash the state.
     pub(crate) fn request(
         &self,
         requester: NodeId,
@@ -78,8 +81,8 @@ impl DigestService {
         (DigestProgress::Ready, Some(work))
     }
 
-    /// Called when the state machine has applied a marker. A marker that wasn't announced, as in a replay, costs
-    /// nothing.
+    /// Freezes the state for a comparison whose marker entry was just applied. Does nothing if no member has announced
+    /// that comparison, as during a log replay.
     pub(crate) fn marked(&self, requester: NodeId, token: u64, freeze: impl FnOnce() -> FrozenState) {
         let take = |request: &mut DigestRequest| request.frozen.take_if(|_| request.token == token);
         let wanted = self.requests.lock().get_mut(&requester).and_then(take);
@@ -98,8 +101,8 @@ impl SnapshotDigest {
     }
 }
 
-/// Hashes a stream in two ways: as a whole, and as length-prefixed items. A stream in any other format is split into
-/// arbitrary items.
+/// Computes two hashes of a snapshot: one of all its bytes, and an order-independent one of its length-prefixed items.
+/// A snapshot in any other format is split into arbitrary items.
 struct SnapshotHasher<'a> {
     is_wanted: &'a dyn Fn() -> bool,
     all: Xxh3,

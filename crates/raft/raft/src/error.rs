@@ -19,14 +19,15 @@ pub struct Error {
     text: Arc<str>,
 }
 
-/// The kinds of errors, by what a caller can do.
+/// The kinds of errors, grouped by how the caller can react.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum ErrorKind {
     /// No majority responded in time, or the member is [superseded](crate::RaftNode::superseded_by). Repeat the
     /// request, here or at another member.
     Unavailable,
-    /// The command may have taken effect, or may still do so, once. A retry would be a second command.
+    /// The command may have taken effect, or may still do so, but at most once. A retry would be executed as a separate
+    /// command.
     Unknown,
     /// The command has more than [`COMMAND_BYTES_MAX`](crate::COMMAND_BYTES_MAX) bytes.
     TooLarge,
@@ -59,14 +60,15 @@ pub enum ErrorKind {
 }
 
 impl Error {
-    /// The error of a stopped member, for `blockraft-raft-blocks`, whose reads can outlast their member.
+    /// Creates the error of a stopped member. `blockraft-raft-blocks` needs it, because its reads can outlast their
+    /// member.
     #[doc(hidden)]
     #[must_use]
     pub fn stopped() -> Self {
         ErrorKind::Stopped.saying("this member has stopped")
     }
 
-    /// The kind.
+    /// Returns the kind of this error.
     #[must_use]
     pub const fn kind(&self) -> ErrorKind {
         self.kind
@@ -80,14 +82,16 @@ impl ErrorKind {
         Error { kind: self, text: text.to_string().into() }
     }
 
-    /// [`Failed`](Self::Failed) becomes the kind [of the causes](Self::of_causes).
+    /// Creates an error whose text is `what`, followed by `cause` and its sources. If `self` is
+    /// [`Failed`](Self::Failed), the kind is derived [from the causes](Self::of_causes) instead.
     pub(crate) fn because(self, what: impl fmt::Display, cause: &(dyn StdError + 'static)) -> Error {
         let kind = if self == Self::Failed { Self::of_causes(cause) } else { self };
         let causes = core::iter::successors(Some(cause), |cause| (*cause).source());
         kind.saying(causes.fold(what.to_string(), |text, cause| format!("{text}: {cause}")))
     }
 
-    /// `DataLost` or `StorageFull` by the outermost cause whose type says so, and otherwise `Failed`.
+    /// Classifies `error` by its chain of causes: returns `DataLost` or `StorageFull` for the outermost cause that
+    /// indicates one of them, and otherwise `Failed`.
     #[doc(hidden)]
     #[must_use]
     pub fn of_causes(error: &(dyn StdError + 'static)) -> Self {
@@ -139,7 +143,8 @@ impl fmt::Debug for Error {
 
 impl StdError for Error {}
 
-/// Turns a cause into an error of [its kind](ErrorKind::of_causes).
+/// Returns a function for `map_err` that prefixes an error with `what`, and derives [its kind](ErrorKind::of_causes)
+/// from its causes.
 pub(crate) fn failed<E: StdError + 'static>(what: impl fmt::Display) -> impl FnOnce(E) -> Error {
     move |cause| ErrorKind::Failed.because(what, &cause)
 }
@@ -151,7 +156,8 @@ pub(crate) fn unavailable() -> Error {
     )
 }
 
-/// The error of a fenced member, of the kind [`ErrorKind::Unavailable`] or [`ErrorKind::Unknown`].
+/// Creates the error for a member that is fenced because member `by` reports it as removed. `kind` is
+/// [`ErrorKind::Unavailable`] or [`ErrorKind::Unknown`].
 pub(crate) fn superseded(kind: ErrorKind, by: NodeId) -> Error {
     let outcome = if kind == ErrorKind::Unknown { "the command may have taken effect, but " } else { "" };
     kind.saying(format_args!(
@@ -164,12 +170,12 @@ pub(crate) fn removed() -> Error {
     ErrorKind::Removed.saying("this member was removed from its group")
 }
 
-/// An error of the kind [`ErrorKind::DataLost`] about the storage at `location`, with advice.
+/// Creates an [`ErrorKind::DataLost`] error about the storage at `location`, with advice on how to replace the member.
 pub(crate) fn lost(location: impl fmt::Display, what: impl fmt::Display) -> Error {
     ErrorKind::DataLost.saying(format_args!("{location}: {what}; {REPLACE}"))
 }
 
-/// The error of a start from a log that is unreadable, or doesn't match the stored state.
+/// Creates the error for a member that can't start because its log is unreadable, or doesn't match the stored state.
 pub(crate) fn unrestorable(location: impl fmt::Display, failure: &RestoreFailure) -> Error {
     match failure {
         RestoreFailure::Gap { applied, .. }

@@ -1,4 +1,5 @@
-//! The interface between a member and a state that lists blocks, but keeps their bytes in a store of their own.
+//! The interface between a member and an external block store: the replicated state only lists the blocks, and the
+//! store keeps their bytes.
 //!
 //! `blockraft-raft-blocks` implements it, and its crate documentation has the safety argument. An application that only uses
 //! such a store needs nothing but [`ExternalData::wrap`](data::ExternalData::wrap).

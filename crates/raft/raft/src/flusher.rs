@@ -1,7 +1,7 @@
 //! Makes the state durable, so that the log can be compacted: writes a snapshot, or syncs the database.
 //!
-//! A failed snapshot is retried with backoff. All members snapshot the same state at about the same time, so stopping would
-//! stop the whole group.
+//! A failed snapshot is retried with backoff instead of stopping the member: all members snapshot the same state at
+//! about the same time, so they might all stop.
 
 use core::sync::atomic::{AtomicU64, Ordering};
 use core::time::Duration;
@@ -30,22 +30,22 @@ pub(crate) struct StateFlusher<A> {
     pub(crate) syncs_in_background: bool,
     log_limit: Arc<LogSizeLimit>,
     schema: Arc<MemberTypeSchema>,
-    /// The approximate size of all entries applied since the start.
+    /// The approximate total size of the entries applied since the member started.
     pub(crate) applied_bytes: AtomicU64,
-    /// Locked before the state, and for as long as the snapshot file is being replaced.
+    /// Lock this before `state`. It stays locked while the snapshot file is being replaced.
     stored: Mutex<StoredState>,
 }
 
-/// The state from which the next start begins.
+/// Describes the last durable state, from which the member would restart.
 struct StoredState {
     anchor: Anchor,
-    /// The value of `applied_bytes` at this state.
+    /// The value of `StateFlusher::applied_bytes` when this state was stored.
     applied_bytes: u64,
-    /// The number of further applied bytes after which another snapshot is worth its cost.
+    /// The minimum number of entry bytes to apply before the next snapshot is worth its cost.
     interval: u64,
-    /// Whether a caller asked for this snapshot, and the driver doesn't know of it yet.
+    /// Whether this snapshot was written on request, and hasn't been reported to the driver yet.
     is_unreported: bool,
-    /// The time of the last failure, and the pause that follows it.
+    /// When writing a snapshot last failed, and how long to wait before retrying.
     failure: Option<(Instant, Duration)>,
 }
 
@@ -69,7 +69,8 @@ impl<A: App> StateFlusher<A> {
         self.stored.lock().anchor
     }
 
-    /// Syncs the database, and returns the last entry that is durable in it. An error is final.
+    /// Syncs the database, and returns the last entry that is durable in it. A failed sync isn't retried: the member
+    /// stops.
     pub(crate) fn sync(&self) -> io::Result<Anchor> {
         Ok(self.try_sync()?.unwrap_or_else(|| self.anchor()))
     }
@@ -92,7 +93,7 @@ impl<A: App> StateFlusher<A> {
 
     /// Writes a snapshot if one is due, and returns the last entry of the newest snapshot.
     ///
-    /// A failure harms nothing, because the log keeps all entries after the old snapshot.
+    /// A failure is only logged. It is harmless, because the log keeps all entries after the old snapshot.
     pub(crate) fn snapshot_if_due(&self) -> Anchor {
         let mut stored = self.stored.lock();
         let is_urgent = self.log_limit.must_pass(stored.anchor.position.index);
@@ -156,8 +157,9 @@ fn smallest_snapshot<A: App>(app: &A) -> Option<Snapshot> {
 }
 
 impl StoredState {
-    /// A large snapshot is replaced only after entries of a quarter of its size, so that the cost of snapshots grows no
-    /// faster than the log. Only a small volume makes it due earlier.
+    /// Describes a state that was just stored. If its snapshot is large, the next one is due only after entries
+    /// totalling a quarter of its size have been applied, so that the cost of snapshots grows no faster than the log.
+    /// Only a small volume makes it due earlier.
     fn new(anchor: Anchor, applied_bytes: u64, files: &dyn FileStore) -> Self {
         let large = files.length(SNAPSHOT).ok().filter(|bytes| *bytes >= LARGE_BYTES_MIN);
         Self {
@@ -172,6 +174,6 @@ impl StoredState {
 
 const LARGE_BYTES_MIN: u64 = 16 << 20;
 
-/// The pause after a failed snapshot doubles between these limits.
+/// The initial pause before a failed snapshot is retried. It doubles up to `PAUSE_MAX`.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(60);

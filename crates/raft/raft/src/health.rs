@@ -39,24 +39,24 @@ pub struct PeerHealth {
     pub last_applied: Option<LogIndex>,
     /// The number of committed log entries that the peer hasn't applied. For a connected peer, as of its last report.
     pub lag: Option<u64>,
-    /// The last log entry that the peer has stored. Only the leader knows it.
+    /// The index of the last log entry that the peer has stored. Set only on the leader.
     pub match_index: Option<LogIndex>,
     /// The [`app_version`](crate::App::app_version) that the peer has reported.
     pub app_version: Option<u32>,
     /// Why the last snapshot transfer to the peer failed, until one succeeds or five minutes pass.
     pub snapshot_error: Option<String>,
-    /// The reported health of the peer's block store; `None` for other applications.
+    /// The reported health of the peer's block store; `None` for an application without a block store.
     #[serde(default)]
     pub blocks: Option<BlockHealth>,
-    /// Why the leader can't read the log entry that the peer needs next. Only the leader knows it.
+    /// Why the leader can't read the log entry that the peer needs next. Set only on the leader.
     ///
-    /// The leader then hands over, or sends a snapshot.
+    /// The leader then transfers leadership, or sends a snapshot.
     #[serde(default)]
     pub log_error: Option<String>,
 }
 
 impl PeerHealth {
-    /// The words "is unreachable", with the cause if it is known.
+    /// Returns the text "is unreachable" for an error message, followed by the cause if it is known.
     pub(crate) fn unreachable_phrase(&self) -> String {
         let cause = self.connect_failure.as_ref().map(|cause| format!(" ({cause})"));
         format!("is unreachable{}", cause.unwrap_or_default())
@@ -65,28 +65,29 @@ impl PeerHealth {
 
 pub(crate) struct PeerHealthTracker {
     pub(crate) versions: GroupVersionTracker,
-    /// Makes this member send its status at once.
+    /// Notify this to send the member's status to its peers immediately, instead of at the next interval.
     pub(crate) news: Notify,
     pub(crate) table: Mutex<HealthTable>,
-    /// The token of the newest query about the peers' blocks.
+    /// A counter that gives each query about the peers' block stores a new token. Its value is the latest token.
     pub(crate) block_questions: AtomicU64,
 }
 
 #[derive(Default)]
 pub(crate) struct HealthTable {
-    /// The last contact with each peer. It contains only members.
+    /// The last contact with each current member.
     pub(crate) contacts: BTreeMap<NodeId, PeerContact>,
-    /// The snapshot transfers that failed at this end, by receiver.
+    /// The latest snapshot transfer that failed on this member, keyed by the snapshot's receiver.
     pub(crate) failures: BTreeMap<NodeId, (Instant, TransferFailure)>,
     failure_count: u64,
-    /// The newest regular block report of each member, with the process that sent it.
+    /// Each member's latest periodic report on its block store, with the process that sent it.
     pub(crate) blocks: BTreeMap<NodeId, (Peer, BlockHealth)>,
     pub(crate) store_conditions: BTreeMap<NodeId, (Peer, StoreCondition)>,
-    /// The members whose last report of a full store was about the volume of their state.
+    /// The members that report a full block store because the volume with their replicated state is nearly full.
     pub(crate) full_volumes: BTreeSet<NodeId>,
-    /// The block reports that are responses to queries, with their tokens.
+    /// Each member's latest response to a query about its block store, with the process that sent it and the query's
+    /// token.
     pub(crate) block_responses: BTreeMap<NodeId, (Peer, u64, BlockStatus)>,
-    /// The last block query from each member.
+    /// The process and the token of the last block store query received from each member.
     pub(crate) block_requesters: BTreeMap<NodeId, (Peer, u64)>,
 }
 
@@ -100,13 +101,13 @@ pub(crate) struct PeerReport {
     pub(crate) process: Peer,
     pub(crate) status: StatusMessage,
     pub(crate) protocol: u32,
-    /// The commit index when the report arrived. Compared with a later one, every peer of a busy group would seem to
-    /// lag.
+    /// This member's commit index when the report arrived, against which the peer's lag is measured. With the current
+    /// commit index, every peer of a busy group would seem to lag.
     pub(crate) committed: LogIndex,
 }
 
 impl PeerHealthTracker {
-    /// Fails if a stored version of the group is above `own`.
+    /// Creates the tracker. Fails if the group's stored application or protocol version is newer than `own`.
     pub(crate) async fn open(own: Version, files: &Arc<dyn FileStore>) -> Result<Self, Error> {
         let (news, table, block_questions) = Default::default();
         Ok(Self { versions: GroupVersionTracker::open(own, files).await?, news, table, block_questions })

@@ -1,4 +1,4 @@
-//! Dispatches the frames of a running member's peers.
+//! Dispatches the frames that a running member receives from its peers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -31,7 +31,8 @@ pub(crate) struct Inbox<A: App> {
     pub(crate) genesis: Membership,
     pub(crate) schema: Arc<MemberTypeSchema>,
     pub(crate) tasks: ScopedTasks,
-    /// At most one export for each member.
+    /// The snapshot transfers that this member is sending, at most one per receiver. Each channel passes on the
+    /// receiver's chunk requests.
     pub(crate) exports: BTreeMap<NodeId, watch::Sender<ChunkRequest>>,
     pub(crate) responder: PeerResponder,
     pub(crate) repairs: Arc<PendingResponses>,
@@ -70,7 +71,7 @@ impl<A: App> Inbox<A> {
                 }
                 None => {}
             }
-            // A flood of frames must not starve the driver.
+            // Yield regularly, so that a flood of frames doesn't starve the Raft driver.
             tokio::task::coop::consume_budget().await;
         }
     }
@@ -80,7 +81,8 @@ impl<A: App> Inbox<A> {
         match message {
             Message::Inquiry { round } => self.respond(from, round, protocol),
             Message::Waiting { app_version } => self.note_newcomer(from, Version { app: app_version, protocol }),
-            // The snapshot would take a downgraded member past the entries that it can't read.
+            // Send no snapshot to a member whose protocol version is older than the group's: it would let that
+            // downgraded member skip the entries that it can't read.
             Message::Fetch(_) | Message::FetchList(_) if self.running.health.versions.has_passed(protocol) => {}
             Message::Fetch(fetch) => self.export(from.node, fetch, false),
             Message::FetchList(fetch) => self.export(from.node, fetch, true),

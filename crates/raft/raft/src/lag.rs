@@ -1,8 +1,8 @@
-//! How long a leader's state machine may be behind a voter's before the leader hands over.
+//! Limits how long a leader's state machine may lag behind a voter's before the leader transfers leadership.
 //!
-//! Followers compute their own replies, and a forwarded batch gets its response at the commit. So the leader's state
-//! machine holds up only the leader's own callers. A handover would cancel its `while_leader` work, which the next
-//! leader begins again, so it is worthwhile only if `apply` seems to hang.
+//! Followers compute their own replies, and a forwarded batch is acknowledged as soon as it commits. So a slow state
+//! machine on the leader delays only the leader's own callers. A transfer would cancel its `while_leader` work, which
+//! the next leader must start again, so it is worthwhile only if `apply` seems to hang.
 
 use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;
@@ -12,7 +12,8 @@ use blockraft_driver::internal::LeaderLagLimit;
 
 #[derive(Debug)]
 pub(crate) struct LeaderApplyLagLimit {
-    /// Set while a change of the state waits for a read, or for the start of a snapshot.
+    /// Set while a change to the state is blocked by a running read, or by the start of a snapshot. The lag isn't
+    /// limited meanwhile.
     waits_for_reader: Arc<AtomicBool>,
     ticks_max: u64,
 }
@@ -32,6 +33,6 @@ impl LeaderApplyLagLimit {
     }
 }
 
-/// The minimum time after which an `apply` counts as hanging: the default request timeout. A shorter request timeout
-/// asks for early refusals, and doesn't mean that a slow `apply` hangs.
+/// The minimum time after which an `apply` is considered to hang; equal to the default request timeout. A shorter
+/// request timeout only means that callers want to fail early, not that a slow `apply` hangs.
 const HANG_TIME_MIN: Duration = Duration::from_secs(10);

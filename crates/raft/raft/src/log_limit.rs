@@ -21,17 +21,17 @@ pub(crate) struct LogSizeLimit {
     configured: u64,
     inputs: Mutex<LogSizeLimitInputs>,
     bytes: AtomicU64,
-    /// The newest entry that couldn't be read.
+    /// The index of the newest log entry that couldn't be read.
     unreadable: Mutex<Option<LogIndex>>,
 }
 
 #[derive(Debug, Default)]
 struct LogSizeLimitInputs {
-    /// The size of the stored snapshot.
+    /// The size of the member's snapshot file, in bytes.
     stored: u64,
-    /// The sizes of the snapshots for other members, as far as they are written.
+    /// The bytes written so far of each snapshot that is being exported to another member.
     exported: BTreeMap<NodeId, u64>,
-    /// The free space of the volume together with the space of the log, if that is known.
+    /// The bytes available to the log, if known: the volume's free space plus what the log already occupies.
     space: Option<u64>,
     log_bytes: u64,
 }
@@ -50,12 +50,14 @@ impl LogSizeLimit {
         *newest = Some(index).max(*newest);
     }
 
-    /// Whether the log must drop entries after `index`, whatever its size.
+    /// Whether the log has an unreadable entry at or after `index`, and so must be compacted past `index` regardless of
+    /// its size.
     pub(crate) fn must_pass(&self, index: LogIndex) -> bool {
         self.unreadable.lock().is_some_and(|unreadable| unreadable >= index)
     }
 
-    /// Records the size of the snapshot for `peer`; `None` at the end of the transfer.
+    /// Records the size of the snapshot being exported to `peer`, and updates the limit. Pass `None` when the transfer
+    /// ends.
     pub(crate) fn set_exported(&self, peer: NodeId, bytes: Option<u64>, log_bytes: u64) {
         self.change(|inputs| {
             inputs.log_bytes = log_bytes;
@@ -64,7 +66,7 @@ impl LogSizeLimit {
         });
     }
 
-    /// Measures the snapshot and the volume. This call blocks.
+    /// Updates the limit from the current size of the snapshot file and the space on the volume. This call blocks.
     pub(crate) fn measure(&self, files: &dyn FileStore, log_bytes: u64) {
         let stored = files.length(SNAPSHOT).unwrap_or(0);
         let space = files.log_space();
@@ -75,7 +77,8 @@ impl LogSizeLimit {
         });
     }
 
-    /// Measures once a second while the log changes or is long, or the volume lowers the limit.
+    /// Updates the limit once a second, as long as the log's size changes or exceeds half the limit, or a small volume
+    /// keeps the limit below the configured one.
     pub(crate) async fn maintain(self: Arc<Self>, files: Arc<dyn FileStore>, status: watch::Receiver<DriverStatus>) {
         loop {
             sleep(INTERVAL).await;
@@ -95,7 +98,8 @@ impl LogSizeLimit {
         let mut inputs = self.inputs.lock();
         change(&mut inputs);
         let snapshot = inputs.exported.values().copied().fold(inputs.stored, u64::max);
-        // After a transfer the limit falls together with the log, so that no write waits for that compaction.
+        // After a snapshot transfer, lower the limit only as the log shrinks, so that no write has to wait for that
+        // compaction.
         let remaining = self.bytes().min(inputs.log_bytes.saturating_mul(2));
         let wanted = self.configured.saturating_add(snapshot.saturating_mul(2)).max(remaining);
         let fitting = inputs.space.map_or(u64::MAX, |space| (space / SPACE_SHARE).max(FITTING_BYTES_MIN));
@@ -103,7 +107,7 @@ impl LogSizeLimit {
     }
 }
 
-/// The log may use one in this many bytes of the available space. A log store takes up to twice the bytes of its
+/// The log's limit is at most the available space divided by this number. A log store takes up to twice the size of its
 /// entries, and the next snapshot needs space too.
 const SPACE_SHARE: u64 = 4;
 

@@ -40,7 +40,7 @@ pub(crate) struct AppStateMachine<A: App> {
     schema: Arc<MemberTypeSchema>,
     log: Arc<dyn LogReader>,
     external: Option<ExternalData<A, A::Command>>,
-    /// Whether this process has applied an entry of protocol 2.
+    /// Whether this process has applied an entry that was written with protocol version 2.
     has_entered_protocol_2: AtomicBool,
 }
 
@@ -51,7 +51,7 @@ pub(crate) struct StateMachineHandle<A> {
     pub(crate) digests: Arc<DigestService>,
 }
 
-/// Brings `app` to its stored state, if any, and finishes an installation that a crash cut short.
+/// Restores `app` to its stored state, if there is one, and finishes a snapshot installation that a crash interrupted.
 pub(crate) fn load<A: App>(
     app: &mut A,
     files: &dyn FileStore,
@@ -72,8 +72,8 @@ pub(crate) fn load<A: App>(
     database.position()?.map(|record| AppliedState::of_record(&record)).transpose()
 }
 
-/// Restores the state from the snapshot file. The old state already has the effects of the entries of `log` up to
-/// `passed`.
+/// Restores `app` from the snapshot file. `passed` is the last entry of `log` that the old state had applied: blocks
+/// are salvaged only from later entries.
 fn restore<A: App>(
     app: &mut A,
     files: &dyn FileStore,
@@ -98,11 +98,12 @@ fn restore<A: App>(
         files.remove(SNAPSHOT)?;
         return Ok(applied);
     }
-    // Only a local snapshot can keep the salvaged blocks that the store hasn't stored.
+    // A full or unrecognised store may not have stored the salvaged blocks. Only a local snapshot preserves them then,
+    // so a failure to write it is an error.
     let is_needed = external.map(|data| data.store().report()).is_some_and(|it| it.health.is_full || !it.is_recognised);
     match app.local_snapshot().map(|local| schema.write_snapshot(files, &applied, local)) {
         Some(Err(error)) if is_needed => return Err(error),
-        // The file may be a full snapshot, which only takes more space.
+        // The existing snapshot file remains valid. At worst it is a full snapshot, which takes more space.
         Some(Err(error)) => warn!(storage = %files, %error, "snapshot_not_written"),
         Some(Ok(_)) | None => {}
     }
@@ -139,7 +140,8 @@ impl<A: App> AppStateMachine<A> {
         let mut is_removed_now = false;
         let began = self.flusher.state.mark_busy();
         let changed = self.flusher.state.change(|AppReplica { app, applied }| {
-            // A removal within a snapshot doesn't tell which batches came before it.
+            // Detect only a removal by these entries. If an installed snapshot removed this member, it is unknown which
+            // of its batches were executed before that.
             let was_removed = applied.membership.is_removed(self.writes.own.node);
             let mut commands = Vec::new();
             let mut originals = BTreeMap::new();
@@ -156,7 +158,8 @@ impl<A: App> AppStateMachine<A> {
                 }
                 if horizon.is_some() && !self.has_entered_protocol_2.load(Ordering::Relaxed) {
                     self.has_entered_protocol_2.store(true, Ordering::Relaxed);
-                    // This entry may arrive before any status, and release 0.7.0 must not open the resulting state.
+                    // Store protocol version 2 now, so that release 0.7.0 can't open the resulting state. This entry
+                    // may arrive before any peer's status message announces that version.
                     let _repeated_after_a_status = StoredMemberIdentity::raise_protocol(self.flusher.files.as_ref(), 2);
                 }
                 let before = commands.len();
@@ -207,7 +210,8 @@ impl<A: App> AppStateMachine<A> {
         Ok(())
     }
 
-    /// Once the file has its name, a start restores the state again. So `App::restore` needn't be atomic.
+    /// Installs the received snapshot, and restores the application from it. Once the file is renamed to `SNAPSHOT`, a
+    /// restart restores from it again, so `App::restore` needn't be atomic.
     fn install_received(&self) -> io::Result<Anchor> {
         let StateFlusher { state, files, .. } = self.flusher.as_ref();
         state.change(|AppReplica { app, applied }| {
@@ -233,7 +237,7 @@ impl<A: App> StateMachine for AppStateMachine<A> {
 
     fn apply(&mut self, entries: &[Entry]) -> Result<Vec<()>, ApplyError> {
         let _timer = self.flusher.observer.time(MemberMeasurement::Apply);
-        // A transaction ends at a marker, because snapshots see only committed states.
+        // End the transaction at each comparison marker, because the snapshot taken there sees only committed state.
         for part in entries.split_inclusive(|entry| batch::as_marker(entry).is_some()) {
             self.execute(part)?;
             if let Some(last) = part.last()
@@ -265,7 +269,8 @@ impl<A: App> StateMachine for AppStateMachine<A> {
         installed.map_err(|error| SnapshotInstallError { index: anchor.position.index, source: error.into() })
     }
 
-    /// Without a new snapshot, the result is the entry of the old snapshot, and the log keeps all later entries.
+    /// Makes the state durable, and returns the last entry that is. If no new snapshot is written, that is the old
+    /// snapshot's last entry, and the log keeps all later ones.
     fn flush(&mut self) -> Result<Anchor, FlushError> {
         if self.flusher.has_database {
             return self.flusher.sync().map_err(|error| FlushError { source: error.into() });
@@ -285,13 +290,13 @@ impl<A: App> StateMachine for AppStateMachine<A> {
     }
 }
 
-/// A command in an entry.
+/// An encoded command within a log entry.
 struct EntryCommand<'a> {
     index: LogIndex,
     horizon: Option<LogIndex>,
     body: &'a Bytes,
     bytes: &'a [u8],
-    /// Whether this member proposed it, and so needs the reply.
+    /// Whether this member proposed the command, and so needs its reply.
     is_own: bool,
 }
 
@@ -301,7 +306,8 @@ impl EntryCommand<'_> {
     }
 }
 
-/// Decodes each command that isn't `decoded` when the application takes it. After a failure, `index` names the last one taken.
+/// Passes `commands` to `App::apply_batch`. Uses the values in `decoded` if there are any, and otherwise decodes each
+/// command lazily. After a failure, `index` is the log index of the last command that the application took.
 fn apply_commands<A: App>(
     app: &mut A,
     commands: &[EntryCommand<'_>],
@@ -329,8 +335,10 @@ fn other_version(error: io::Error) -> io::Error {
     io::Error::other(format!("{error}; run a version of the program that knows this command"))
 }
 
-/// Limits the memory for the replies of one [`App::apply_batch`], whose documentation states this number.
+/// The maximum number of commands per [`App::apply_batch`] call, which limits the memory for their replies. That
+/// method's documentation states this number.
 const APPLIED_COMMANDS_MAX: usize = 1_024;
 
-/// The bytes that an entry counts for in addition to its body: the cost of replaying it at a start.
+/// The bytes added to each entry's size in `applied_bytes`, which determines when a snapshot is due. They represent the
+/// fixed cost of replaying the entry at a restart.
 const ENTRY_BYTES: u64 = 1 << 10;

@@ -118,7 +118,8 @@ impl<A: App> MemberContext<A> {
         let guard = RollbackGuard::new(self.own, GROUP, self.transport(), &log_state, &active_membership, marks);
         let guard = Arc::new(guard.with_omitted_bodies());
         self.known.set_clone_detector(guard.starts());
-        // Weak, because the fence outlives this task, and the files hold the directory's lock.
+        // Use a weak reference to the files: the removal fence outlives this task, and must not keep the directory
+        // locked.
         let writer = |name: &'static str| {
             let files = Arc::downgrade(&self.files);
             move |bytes: &[u8]| {
@@ -170,7 +171,8 @@ impl<A: App> MemberContext<A> {
         let election = self.config.tick * self.config.replica.core.options().election_ticks_max;
         let asked = tokio::select! {
             biased;
-            // A copy must not take part, not even with a member that hasn't refused it.
+            // Stop if any peer reports that another process has superseded this one. A duplicate must not take part,
+            // even with members that haven't refused it.
             by = self.known.refused_as(IdentityRefusal::Superseded) => return Err(of_exit_reason(ExitReason::Superseded { by })),
             asked = guard.ask_all(election) => asked,
         };
@@ -235,7 +237,8 @@ impl<A: App> MemberContext<A> {
         self.tasks.spawn(confirm_rounds(requesters, running.requests.clone()));
         let (receiving, peers) = self.spawn_tasks(&running, genesis.clone());
         let write_witness = self.persist_high_water_marks(guard);
-        // Dropped before the driver's shutdown, which waits for snapshots that may be waiting for a repair.
+        // The store's background task is dropped before the driver shuts down, because that shutdown waits for
+        // snapshots, which may be waiting for a block repair.
         let repair =
             state.store.as_ref().map_or_else(|| Box::pin(pending()) as _, |store| store.run(Arc::clone(&peers)));
         self.shared.phase.send_replace(MemberPhase::Running(Arc::clone(&running)));
@@ -366,7 +369,8 @@ impl<A: App> MemberContext<A> {
         (receiving, Arc::new(Peers::new(Arc::<RunningMember<A>>::clone(running), files(), self.own.boot.0, repairs)))
     }
 
-    /// Writes the peers' high-water marks whenever they have changed. The returned function writes them once more.
+    /// Spawns a task that saves the peers' high-water marks, which detect a rolled-back disk, whenever they change.
+    /// Returns a function that saves them a last time at shutdown.
     fn persist_high_water_marks(
         &self,
         guard: Arc<RollbackGuard>,
@@ -382,8 +386,8 @@ impl<A: App> MemberContext<A> {
         last
     }
 
-    /// Passes each configuration to the identity policy, until this member is removed. A removed member keeps running
-    /// for a moment, to hand over and to respond to callers.
+    /// Passes each new membership to the identity policy, and returns after this member's removal has committed. It
+    /// waits two election timeouts first, so that the member can transfer leadership and reply to its callers.
     async fn until_removed(&self, running: &RunningMember<A>, election: Duration) {
         let mut memberships = running.driver.memberships();
         loop {
@@ -398,7 +402,7 @@ impl<A: App> MemberContext<A> {
         }
     }
 
-    /// Accepts no further commands, and gives the commands already sent a moment to get their replies.
+    /// Refuses new commands, and waits up to `timeout` for the replies to those already sent.
     async fn drain(&self, timeout: Duration) {
         self.shared.writes.refuse(&shut_down());
         let deadline = Instant::now() + timeout;
@@ -407,7 +411,9 @@ impl<A: App> MemberContext<A> {
         }
     }
 
-    /// A wiped member that lists only itself bootstraps while its former peers are down. They object on their return.
+    /// Waits until peers show that this member has bootstrapped a second group by mistake, and returns one of them.
+    /// That happens if a wiped member lists only itself while its former peers are down. On their return, they object
+    /// by refusing its new incarnation.
     ///
     /// The second group objects to the real members in the same way. So once a group has grown, only the member that
     /// bootstrapped it stops, only while it lists nobody else, and only if two peers object: fewer can't form a quorum
@@ -418,7 +424,8 @@ impl<A: App> MemberContext<A> {
         self.policy.objection(|peers| began_alone && (!has_grown() || self.listed.len() == 1 && peers >= 2)).await
     }
 
-    /// A member that can't run alone needs no record of its loss, since every start asks its peers.
+    /// Builds the error for a member whose directory was wiped, according to member `by`. The loss is recorded on disk
+    /// only if `can_run_alone`: any other member asks its peers again at every start.
     async fn wiped(&self, by: NodeId, can_run_alone: bool) -> Error {
         let report = format!("member {by} has recorded a different data directory for member {}", self.own.node);
         if !can_run_alone {
@@ -474,14 +481,15 @@ fn of_exit_reason(exit_reason: ExitReason) -> Error {
     }
 }
 
-/// The versions of the messages between members. Release 0.7.0 has version 5, and older members are refused.
+/// The supported versions of the wire protocol between members. Release 0.7.0 has version 5, and older members are
+/// refused.
 pub(crate) const WIRE_VERSIONS: RangeInclusive<u16> = 5..=5;
 
 /// How often the deadlines of commands are checked. A timer for each command would cost more than the command.
 const EXPIRY_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The limit for durable entries, and for unapplied entries, in memory. It is below the driver's defaults, because
-/// glibc's allocator keeps this much for every thread on which the member has run.
+/// The maximum size of the durable entries kept in memory; `APPLY_BYTES_MAX` limits the unapplied ones. Both are below
+/// the driver's defaults, because glibc's allocator retains this much for every thread on which the member has run.
 const RECENT_BYTES_MAX: u64 = 4 << 20;
 const APPLY_BYTES_MAX: u64 = 8 << 20;
 

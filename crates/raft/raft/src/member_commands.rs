@@ -1,6 +1,7 @@
-//! Refuses commands that the program of another member can't decode.
+//! Refuses commands that another member's build of the application can't decode.
 //!
-//! A member asks each process of its peers for its command type, with an inquiry to which release 0.7.0 responds too.
+//! A member asks each new process of a peer for its command type. It uses an `Inquiry` message, because release 0.7.0
+//! responds to that too.
 
 use std::sync::Arc;
 
@@ -28,7 +29,7 @@ impl<A: App> RunningMember<A> {
             let is_certain = older.iter().any(|(member, _)| self.has_current_type(types, *member));
             match older.first() {
                 None if is_membership_fresh => break,
-                // An outdated membership may lack a member with an older program.
+                // Refresh the membership and check again: a stale one may omit a new member that runs an older build.
                 None => {
                     self.refresh_membership().await;
                     is_membership_fresh = true;
@@ -60,7 +61,8 @@ impl<A: App> RunningMember<A> {
     }
 }
 
-/// Keeps the members' types in line with the membership, and stores them whenever they have changed.
+/// Maintains the record of the other members' command types: drops removed members, and saves the record whenever it
+/// changes.
 pub(crate) async fn keep_member_types<A: App>(
     running: Arc<RunningMember<A>>,
     schema: Arc<MemberTypeSchema>,

@@ -1,4 +1,4 @@
-//! The list of members as people type it: `1=a:7000,2=b:7000`.
+//! Parses a member list such as `1=a:7000,2=b:7000`.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,8 @@ use crate::error::{Error, ErrorKind};
 pub(crate) fn parse(list: &str) -> Result<BTreeMap<NodeId, PeerAddress>, Error> {
     let invalid = |what: String| ErrorKind::Invalid.saying(format_args!("the list of members {what}"));
     let list = list.split('=').map(str::trim).collect::<Vec<_>>().join("=");
-    // `fs::read_to_string` keeps a byte order mark.
+    // Treat a byte order mark as a separator: the list may come from a file, and `fs::read_to_string` doesn't strip
+    // one.
     let is_separator = |letter: char| letter.is_whitespace() || matches!(letter, ',' | ';' | '\u{feff}');
     let mut members = BTreeMap::new();
     for member in list.split(is_separator).filter(|member| !member.is_empty()) {

@@ -19,8 +19,8 @@ use crate::schema::types::ProgramTypes;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Message {
-    /// Asks about the receiver's group, from a member without one, or asks for a member's types. The round number
-    /// identifies a late response.
+    /// Asks which group the receiver belongs to, if the sender has none yet, or asks a member for its type schema. The
+    /// response repeats `round`, so that a late one can be recognised.
     Inquiry {
         round: u64,
     },
@@ -29,13 +29,15 @@ pub(crate) enum Message {
         answer: InquiryResponse,
     },
     Fetch(ChunkRequest),
-    /// The header of a bulk transfer that responds to a fetch. A total of zero ends an unknown transfer.
+    /// The header of the bulk transfer that delivers a requested snapshot chunk. A `total` of zero means that the
+    /// sender doesn't know this transfer, and ends it.
     Chunk {
         fetch: ChunkRequest,
         total: u64,
     },
     Status(StatusMessage),
-    /// Accompanies each inquiry of a program that has a version.
+    /// States the application version of a node that is waiting for a group. Sent with each of its inquiries, unless
+    /// the version is 0.
     Waiting {
         app_version: u32,
     },
@@ -44,7 +46,7 @@ pub(crate) enum Message {
         term: Term,
         to: NodeId,
     },
-    /// Retired. It keeps the numbers of the later variants.
+    /// No longer used. It remains so that the later variants keep their numbers in the encoding.
     Compare {
         token: u64,
     },
@@ -57,7 +59,8 @@ pub(crate) enum Message {
         token: u64,
         request: Vec<u8>,
     },
-    /// The header of the response on the bulk lane. On the control lane, it says that the response is being sent.
+    /// On the bulk lane, the header of the response to a `Repair` request. On the control lane, a notice that this
+    /// response is still being sent.
     Repairing {
         token: u64,
     },
@@ -65,7 +68,8 @@ pub(crate) enum Message {
     CompareFingerprints {
         token: u64,
     },
-    /// Asks the leader for these voters, if its configuration is still that of the entry `based_on`.
+    /// Asks the leader to change the voters to `voters`, provided that its current configuration is still the one at
+    /// log index `based_on`.
     SetVoters {
         token: u64,
         based_on: LogIndex,
@@ -75,24 +79,26 @@ pub(crate) enum Message {
         token: u64,
         refusal: Option<MembershipChangeRefusal>,
     },
-    /// Precedes a running member's response to an inquiry.
+    /// The sender's command and reply types. A running member sends them before its response to an inquiry.
     Types(ProgramTypes),
-    /// Accompanies the first chunk of a snapshot.
+    /// The types of a snapshot's items. Sent along with its first chunk.
     SnapshotTypes(SnapshotTypes),
-    /// As `Fetch`, from a member that accepts a snapshot without blocks.
+    /// As `Fetch`, but the requester also accepts a snapshot that lists the blocks without their data.
     FetchList(ChunkRequest),
     AskBlocks {
         token: u64,
     },
-    /// Accompanies each status of a member with a block store, or responds to a peer process's query.
+    /// The state of the sender's block store. Sent with each `Status`, or in response to the `AskBlocks` query that
+    /// `answers` identifies.
     Blocks {
         status: BlockStatus,
         answers: Option<(BootNonce, u64)>,
     },
     Backlog(BacklogReport),
-    /// Precedes each `Blocks`.
+    /// Further details about the sender's block store. Sent before each `Blocks` message.
     Store(StoreCondition),
-    /// Precedes each `Blocks` of a full store, and says whether the volume of the sender's state is the cause.
+    /// Sent before each `Blocks` message that reports a full store. Says whether the cause is the volume with the
+    /// sender's replicated state.
     Volume {
         is_full: bool,
     },
@@ -107,20 +113,22 @@ pub(crate) struct BlockStatus {
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum InquiryResponse {
-    /// The sender has no group either. It lists no members if it takes part in no bootstrap.
+    /// The sender has no group either. `listed` is its configured member list, or is empty if the sender must not
+    /// bootstrap.
     Empty { listed: Vec<NodeId> },
-    /// The requester is a member of the group with this encoded first configuration.
+    /// The requester is a member of the sender's group. `genesis` is the group's encoded initial configuration.
     Member { genesis: Vec<u8> },
     /// The requester isn't a member, but may become one.
     Stranger,
-    /// The requester's id can't become a member.
+    /// The requester can't join, because member ids must increase, and its id is below `next`.
     IdUsed { next: NodeId },
 }
 
-/// A request for a chunk of a snapshot. A request for the end keeps the sender's log from being compacted.
+/// A request for a chunk of a snapshot. A request at the snapshot's end offset is a keep-alive, which stops the sender
+/// from compacting its log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ChunkRequest {
-    /// A new number asks for a new snapshot.
+    /// Identifies the transfer. A new value requests a new snapshot.
     pub(crate) transfer: u64,
     pub(crate) offset: u64,
 }
@@ -138,7 +146,7 @@ pub(crate) struct StatusMessage {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct TransferFailure {
     pub(crate) receiver: NodeId,
-    /// Distinguishes a new failure from an earlier one with the same text.
+    /// A sequence number, which distinguishes a new failure from an earlier one with the same text.
     pub(crate) number: u64,
     pub(crate) text: String,
 }
@@ -171,12 +179,13 @@ impl Message {
         decoded.ok().map(|(message, body)| (message, VersionAnnouncement::decode(&body)))
     }
 
-    /// Sends the message, or drops it: every request is repeated.
+    /// Sends the message on a best-effort basis. A lost message is harmless, since every request is repeated.
     pub(crate) fn send(&self, to: NodeId, transport: &dyn Transport) {
         let _repeated_if_lost = transport.send(to, self.encode());
     }
 
-    /// As [`send`](Self::send). Inquiries, their responses, fetches and statuses need an announcement.
+    /// As [`send`](Self::send), with a version announcement attached. Required for inquiries, their responses, snapshot
+    /// fetches and status messages.
     pub(crate) fn send_with(&self, announcement: &VersionAnnouncement, to: NodeId, transport: &dyn Transport) {
         let _repeated_if_lost = transport.send(to, self.encode_with(announcement));
     }

@@ -1,4 +1,4 @@
-//! The handle of a member.
+//! `RaftNode`, the public handle of a member.
 
 use core::fmt;
 use core::time::Duration;
@@ -24,7 +24,8 @@ use crate::snapshot::{append_encoded, append_readable};
 use crate::storage::files::{FileStore, with_files};
 use crate::writes::CallReplies;
 
-/// A member of a group that replicates the application `A`. Any member takes any request.
+/// A member of a group that replicates the application `A`. Every member accepts every request, whether it is the
+/// leader or not.
 ///
 /// A request waits through elections, for [`request_timeout`](crate::RaftConfig::request_timeout) at most. Clones are
 /// handles of the same member, which shuts down when the last handle is dropped.
@@ -67,8 +68,9 @@ impl<A: App> RaftNode<A> {
         self.append_entries_with_extra_wait(commands, Duration::ZERO)
     }
 
-    /// As [`append_entries`](Self::append_entries), but ends as [`ErrorKind::Unknown`] only `extra_wait` after the request timeout.
-    /// The member keeps sending the commands meanwhile, and they still take effect at most once.
+    /// As [`append_entries`](Self::append_entries), but waits `extra_wait` beyond the request timeout before it fails
+    /// with [`ErrorKind::Unknown`]. The member keeps sending the commands meanwhile, and they still take effect at most
+    /// once.
     #[doc(hidden)]
     pub fn append_entries_with_extra_wait(
         &self,
@@ -86,7 +88,7 @@ impl<A: App> RaftNode<A> {
     /// use [`read_blocking`](Self::read_blocking) for a database query or a long scan.
     ///
     /// # Errors
-    /// [`ErrorKind::Unavailable`], or the reason of a stop.
+    /// [`ErrorKind::Unavailable`], or the reason why the member has stopped.
     pub async fn read<T>(&self, read: impl FnOnce(&A) -> T) -> Result<T, Error> {
         let timer = self.shared().observer.request(RequestKind::Read);
         timer.end(self.in_time(async { Ok(self.look(self.caught_up().await?, read).await) }).await)
@@ -122,7 +124,7 @@ impl<A: App> RaftNode<A> {
     /// repaired blocks. It should be quick, and may miss a state that doesn't last.
     ///
     /// # Errors
-    /// The reason of a stop.
+    /// The reason why the member has stopped.
     #[doc(alias = "wait", alias = "watch")]
     pub async fn wait_for<T>(&self, found: impl FnMut(&A) -> Option<T>) -> Result<T, Error> {
         self.until_stopped(async { Ok(self.caught_up().await?.state.wait_for(found).await) }).await
@@ -149,10 +151,12 @@ impl<A: App> RaftNode<A> {
         with_files(&files, flush).await.map_err(failed(format!("taking a snapshot in {files}")))
     }
 
-    /// Reads this member's state without asking the others. The state may be old, and after a crash older than before.
+    /// Reads this member's state without asking the others. The state may be stale, and after a crash it may be older
+    /// than what an earlier read saw.
     ///
     /// # Errors
-    /// [`ErrorKind::Unavailable`] before the member has a group and during a long restore, or the reason of a stop.
+    /// [`ErrorKind::Unavailable`] before the member has a group and during a long restore, or the reason why the member
+    /// has stopped.
     pub async fn read_stale<T>(&self, read: impl FnOnce(&A) -> T) -> Result<T, Error> {
         self.in_time(async { Ok(self.look(self.0.shared.running().await?, read).await) }).await
     }
@@ -160,12 +164,14 @@ impl<A: App> RaftNode<A> {
     /// Adds the member that waits at `address` on an empty storage. Its id must be higher than all ids so far.
     ///
     /// Returns when the member votes. The member first receives the state, and the call waits for as long as the member
-    /// stays connected. For a present voter, the call records the address and waits for a connection. With a replicated block
-    /// store, it also waits until the member [has all blocks](crate::BlockHealth::is_complete), or makes no more progress.
+    /// stays connected. For an existing voter, the call records the address and waits for a connection. With a
+    /// replicated block store, it also waits until the member [has all blocks](crate::BlockHealth::is_complete), or
+    /// makes no more progress.
     ///
-    /// If the transport can [tell who responds](blockraft_transport::Transport::probe) at a new address, as QUIC can, the call
-    /// changes nothing if that is another process, or if it is nobody while the member runs elsewhere. Otherwise a new member
-    /// that connects to this one is added even with a wrong address. Repeat the call to correct it.
+    /// If the transport can [tell who responds](blockraft_transport::Transport::probe) at a new address, as QUIC can,
+    /// the call changes nothing if another process responds there, or if nothing responds while the member runs
+    /// elsewhere. Otherwise a new member that connects to this one is added even with a wrong address. Repeat the call
+    /// to correct it.
     ///
     /// If the snapshot for the new member can't be written or stored, the call fails with the cause. The member
     /// then stays a learner, and retries the transfer with pauses of up to two minutes.
@@ -179,7 +185,8 @@ impl<A: App> RaftNode<A> {
         self.until_stopped(self.with_fresh_membership().await?.add_member(id, address)).await
     }
 
-    /// Removes a member for ever, also the leader or this member. The member stops with [`ErrorKind::Removed`].
+    /// Permanently removes a member, which may be the leader or this member. The removed member stops with
+    /// [`ErrorKind::Removed`].
     ///
     /// With a replicated block store, the call first waits until a majority of the remaining voters
     /// [has all blocks](crate::BlockHealth::is_complete). It fails with the reason if they make no progress for the request timeout.
@@ -268,7 +275,8 @@ impl<A: App> RaftNode<A> {
         self.stats().term
     }
 
-    /// This member's view of itself. Without a group and after a stop, the state is that of a learner.
+    /// Returns this member's Raft statistics. Before it has a group and after it has stopped, its role is reported as
+    /// learner.
     #[must_use]
     pub fn stats(&self) -> RaftStats {
         self.0.shared.stats()
@@ -279,7 +287,7 @@ impl<A: App> RaftNode<A> {
         self.0.shared.stopped().await
     }
 
-    /// Stops the member, and waits until its directory and its address are free. A leader hands over first.
+    /// Stops the member, and waits until its directory and its address are free. A leader transfers leadership first.
     ///
     /// Commands that were sent already have four election timeouts to get their replies. All others fail without effect.
     /// A durable block store that hangs is given up after one or two request timeouts, and stays open until its call returns.
@@ -316,7 +324,7 @@ impl<A: App> RaftNode<A> {
         unless_fenced(ErrorKind::Unavailable)?;
         let deadline = Instant::now() + shared.request_timeout;
         if version > 0 {
-            // Boxed, to keep the future of every other command small.
+            // Boxed, so that this rare path doesn't enlarge the future of every write.
             Box::pin(self.in_time(async { shared.running().await?.require_version(version).await })).await?;
         }
         if shared.external.is_some() {
@@ -402,7 +410,8 @@ impl CommandRequirements {
     }
 }
 
-/// Encodes commands, and returns what they need. A command that can't be decoded would stop every member.
+/// Encodes the commands of one call, and returns them with what they require of the members. Refuses a command that
+/// can't be decoded again, since it would stop every member.
 fn encode_call<A: App>(
     external: Option<&ExternalData<A, A::Command>>,
     first: &A::Command,
@@ -420,7 +429,8 @@ fn encode_call<A: App>(
     Ok((EncodedCallCommands { adds_blocks: needs.adds_blocks, ..call }, needs))
 }
 
-/// Returns the kind of `command`. One that is too large is refused before it is copied.
+/// Appends the encoded `command` to `call`, and returns its kind. A command that is too large is refused before it is
+/// copied.
 fn append_command<A: App>(
     call: &mut EncodedCallCommands,
     external: Option<&ExternalData<A, A::Command>>,

@@ -1,6 +1,6 @@
-//! Reports a member's measurements to one function of the user.
+//! Reports a member's measurements to the observer, a callback that the user provides.
 //!
-//! Without that function, a measurement costs one atomic load, and no timer runs.
+//! Without an observer, a measurement costs one atomic load, and no timer runs.
 
 use core::fmt;
 use core::panic::AssertUnwindSafe;
@@ -81,9 +81,10 @@ pub struct MemberStatus {
     pub last_index: LogIndex,
     /// The size of the entries in the log, without the storage engine's overhead.
     pub log_bytes: u64,
-    /// The log writes since the start that took longer than an election timeout.
+    /// The number of log writes since the member started that took longer than an election timeout.
     pub log_write_stalls: u64,
-    /// The messages from other members that were dropped since the start, because this member couldn't keep up.
+    /// The number of messages from other members that were dropped since the start, because this member couldn't keep
+    /// up.
     pub messages_dropped: u64,
     /// For how long the oldest committed command has waited to be applied, at this member or at a majority of the
     /// voters. Under overload, it approaches half the request timeout.
@@ -98,11 +99,12 @@ pub struct MemberStatus {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct StoreStatus {
-    /// The replicated blocks that the member lists, including the missing ones.
+    /// The number of blocks in the replicated block list, including those that this member is missing.
     pub blocks: u64,
     /// The missing and the lost blocks, and whether the store is full.
     pub health: BlockHealth,
-    /// The missing or damaged blocks that the member has fetched from its peers since the start, also to catch up.
+    /// The number of missing or damaged blocks that the member has fetched from its peers since it started, including
+    /// those fetched to catch up.
     pub repaired: u64,
 }
 
@@ -132,12 +134,12 @@ enum StopReportState {
 }
 
 impl ObserverSlot {
-    /// Returns false if there is an observer already.
+    /// Sets the observer. Returns false if there is one already.
     pub(crate) fn attach(&self, function: ObserverFn) -> bool {
         self.function.set(function).is_ok()
     }
 
-    /// Makes the next status the last one.
+    /// Records that the member has stopped, so that the next status report is the last one.
     pub(crate) fn note_stop(&self) {
         let mut stop = self.stop.lock();
         if *stop == StopReportState::NotYet {
@@ -174,7 +176,8 @@ impl ObserverSlot {
         self.function.get().map(|_| Instant::now())
     }
 
-    /// Reports are made in destructors, where a second panic would abort the process.
+    /// Passes `measurement` to the observer, and catches its panics: this also runs in destructors, where a second
+    /// panic would abort the process.
     pub(crate) fn report(&self, measurement: MemberMeasurement<'_>) {
         if let Some(function) = self.function.get() {
             let _shown_by_the_panic_hook = catch_unwind(AssertUnwindSafe(|| function(measurement)));
@@ -209,7 +212,7 @@ impl Drop for MeasurementTimer<'_> {
     }
 }
 
-/// Reports a request as cancelled, unless [`end`](Self::end) is called.
+/// Times a request, and reports it when dropped: as cancelled, unless [`end`](Self::end) has set its outcome.
 pub(crate) struct RequestTimer<'a> {
     observer: &'a ObserverSlot,
     start: Option<Instant>,

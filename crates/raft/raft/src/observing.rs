@@ -34,7 +34,8 @@ impl<A: App> RaftNode<A> {
     }
 }
 
-/// Runs in the driver's task, so it sees each role that the driver has when it yields.
+/// Reports the member's status to the observer every second and at each role change. It shares a task with the driver,
+/// so it sees every role that the driver has when it yields.
 pub(crate) async fn report_statuses<A: App>(running: Arc<RunningMember<A>>, shared: Arc<SharedMemberState<A>>) {
     shared.observer.attached.notified().await;
     let mut roles = running.roles.clone();

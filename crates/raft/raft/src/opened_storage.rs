@@ -1,4 +1,4 @@
-//! A member's storage, with the application at its stored state.
+//! Opens a member's storage, and restores the application to its stored state.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -34,18 +34,18 @@ use crate::{backup, recovery, versions};
 /// The builder options that decide how a member gets its group: by bootstrap, restore or forced recovery.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct GroupOrigin {
-    /// Whether the member may take part in a bootstrap; `None` if the program doesn't say.
+    /// Whether the member may take part in a bootstrap; `None` if the builder option wasn't set.
     pub(crate) bootstraps: Option<bool>,
     pub(crate) backup: Option<PathBuf>,
     /// The members that a forced recovery removes.
     pub(crate) lost: Option<BTreeSet<NodeId>>,
-    /// The member whose report of a removal no longer counts.
+    /// The argument of `Builder::lift_fence`: the member whose claim that this member was removed is to be ignored.
     pub(crate) lifts_fence_of: Option<NodeId>,
     pub(crate) lists_only_itself: bool,
     pub(crate) takes_over_store: bool,
 }
 
-/// A storage that may have no group yet. All methods block.
+/// A member's opened storage, which may not belong to a group yet. All methods block.
 pub(crate) struct OpenedStorage<A> {
     pub(crate) app: A,
     applied: Option<AppliedState>,
@@ -55,19 +55,19 @@ pub(crate) struct OpenedStorage<A> {
     pub(crate) store: Option<Arc<dyn ExternalStore>>,
     limits: StoreLimits,
     takes_over_store: bool,
-    /// Why this member may only join a group that exists.
+    /// The reason why this member must not bootstrap and may only join an existing group, if there is one.
     pub(crate) bootstrap_veto: Option<String>,
     /// A committed configuration; empty without a group.
     pub(crate) membership: Membership,
-    /// The member that the stored fence names.
+    /// The member that has fenced this one by reporting it as removed, according to the stored fence file.
     pub(crate) fenced_by: Option<NodeId>,
-    /// The members whose fences were lifted.
+    /// The members that had fenced this one before their fence was lifted.
     pub(crate) undone: BTreeSet<NodeId>,
     pub(crate) identity: StoredMemberIdentity,
     pub(crate) files: Arc<dyn FileStore>,
 }
 
-/// A storage from which a driver can start.
+/// A member's storage once it belongs to a group, ready for the Raft driver to start.
 pub(crate) struct StorageWithGroup<A> {
     pub(crate) replica: AppReplica<A>,
     pub(crate) log: LogThread,
@@ -117,13 +117,13 @@ impl<A: App> OpenedStorage<A> {
         Ok(opened)
     }
 
-    /// Loads the state, and brings the log in line with it.
+    /// Loads the application's stored state, and reconciles the log with an installed snapshot.
     fn load(&mut self) -> Result<(), Error> {
         let files = self.files.as_ref();
         let has_group = self.identity.genesis.is_some();
         if has_group {
-            // An older program must be refused before it restores a snapshot. `GroupVersionTracker::open` reports an unreadable
-            // file.
+            // Refuse an application downgrade before any snapshot is restored. An unreadable version file is ignored
+            // here, since `GroupVersionTracker::open` reports it.
             versions::refuse_downgrade(self.app.app_version(), versions::load(files).unwrap_or(0))?;
             self.schema.check_stored(files)?;
         }
@@ -164,12 +164,13 @@ impl<A: App> OpenedStorage<A> {
         })
     }
 
-    /// Applies the options to a storage without a group.
+    /// Applies the bootstrap and restore options in `origin` to a storage that has no group yet.
     fn prepare(&mut self, origin: &GroupOrigin) -> Result<(), Error> {
         let files = self.files.as_ref();
         let invalid = |advice: &str| Err(ErrorKind::Invalid.saying(format_args!("{files} has no group: {advice}")));
         let was_interrupted = self.has(RESTORING)?;
-        // Recorded before anything can fail, so that a later start without the option knows about the restore.
+        // Record the restore attempt before anything can fail, so that a later start without `bootstrap_from` doesn't
+        // bootstrap an empty group.
         if (origin.backup.is_some() || was_interrupted) && !self.has(FROM_BACKUP)? {
             files.replace(FROM_BACKUP, &[]).map_err(self.unwritable())?;
         }
@@ -197,8 +198,8 @@ impl<A: App> OpenedStorage<A> {
         Ok(())
     }
 
-    /// Why this member must not bootstrap a new group, if an option or stored evidence forbids it, and what the
-    /// operator can do.
+    /// Returns the reason why this member must not bootstrap a new group, with advice for the operator. The cause may
+    /// be its block store, a failed restore or `bootstrap_if(false)`.
     fn veto(&self, origin: &GroupOrigin, bootstraps_implicitly: bool) -> Result<Option<String>, Error> {
         let member = NewMemberInfo { group: None, takes_over_store: self.takes_over_store, bootstraps_implicitly };
         if let Some(reason) = self.refusal_by_store(&member)? {
@@ -221,7 +222,8 @@ impl<A: App> OpenedStorage<A> {
         Ok(veto.map(str::to_owned))
     }
 
-    /// Refuses the store of another group, before the storage records this one.
+    /// Fails if the block store belongs to another group. Called before the storage records the group that `genesis`
+    /// defines.
     fn check_store_for(&self, genesis: &Membership) -> Result<(), Error> {
         let group = Some(group_name(genesis).map_err(failed("computing the group's name"))?);
         let member = NewMemberInfo { group, takes_over_store: self.takes_over_store, bootstraps_implicitly: false };
@@ -234,7 +236,7 @@ impl<A: App> OpenedStorage<A> {
         store.refusal_reason(member).map_err(failed(format!("opening the block store of {}", self.files)))
     }
 
-    /// Applies the options to a storage with a group.
+    /// Applies the restore, recovery and fence options in `origin` to a storage that already has a group.
     fn resume(&mut self, genesis: Membership, origin: &GroupOrigin) -> Result<(), Error> {
         let files = self.files.as_ref();
         let node = self.identity.node;
@@ -251,8 +253,8 @@ impl<A: App> OpenedStorage<A> {
             let log_state = self.log_state()?;
             recovery::force(lost, &self.identity, &applied, (self.log.as_mut(), log_state), files)?;
         }
-        // Both options name the reporter, so an option that stays in a program doesn't lift a later fence of another
-        // member.
+        // Lift the fence only if `lift_fence` or `force_recovery` specifies the member that set it. An option that is
+        // left in place then can't lift a later fence by another member.
         let is_lost = |by: &NodeId| origin.lost.as_ref().is_some_and(|lost| lost.contains(by));
         if let Some(by) = self.fenced_by.take_if(|by| origin.lifts_fence_of == Some(*by) || is_lost(by)) {
             let undone = lifted_fence_file::add(files.read(UNDONE), by).map_err(|error| unreadable(files, error))?;
@@ -298,8 +300,8 @@ impl<A: App> OpenedStorage<A> {
             self.attach_store()?;
         }
         let log_state = self.log_state()?;
-        // `load` has moved the log up to an installed snapshot, so the log's last entry is the last one that a recovery
-        // would keep.
+        // Log the last entry that a forced recovery would keep. That is the log's last entry, since `load` has advanced
+        // the log to any installed snapshot.
         let Position { term, index } = log_state.last.position;
         info!(node = self.identity.node.0, last_term = term.0, last_index = index.0, "opened_log");
         let Self { app, applied, log, files, .. } = self;

@@ -2,8 +2,8 @@
 //!
 //! A leader notifies idle followers of each commit with a heartbeat that repeats the last round. Those notices and
 //! their replies are half of the messages of a single writer, although the next entry or heartbeat carries the same
-//! commit index. The block store delays notices instead, which would here delay the replies that a follower computes
-//! for its callers.
+//! commit index. The IPFS node's block store delays notices instead, but here that would delay the replies that a
+//! follower computes for its callers.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +23,8 @@ pub(crate) struct CommitNoticeFilter {
 #[derive(Debug, Default)]
 struct FollowerNotices {
     round: Option<(Term, ReadRound)>,
-    /// The notices that may still pass: one for each round, and more after a request.
+    /// The number of commit notices that may still be sent to this follower: one per heartbeat round, and more after a
+    /// request from it.
     notices: u32,
 }
 
@@ -32,7 +33,8 @@ impl CommitNoticeFilter {
         Self { outbox, followers: Mutex::default() }
     }
 
-    /// Records a request of `follower`, whose callers wait for a commit.
+    /// Records that `follower` has sent a request, and lets commit notices through to it, since its callers are waiting
+    /// for a commit.
     pub(crate) fn asked_by(&self, follower: NodeId) {
         self.followers.lock().entry(follower).and_modify(|follower| follower.notices = NOTICES_PER_REQUEST);
     }
@@ -58,6 +60,6 @@ impl Outbox for CommitNoticeFilter {
     }
 }
 
-/// The commit notices that a follower gets after each request: more than the number of batches, from all members, that
-/// can commit before the requested one.
+/// The maximum number of commit notices that a follower gets after each request. It exceeds the number of batches, from
+/// all members, that can commit before the requested one.
 const NOTICES_PER_REQUEST: u32 = 64;

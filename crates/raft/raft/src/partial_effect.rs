@@ -5,8 +5,8 @@ use crate::error::{Error, ErrorKind};
 impl Error {
     /// Converts this error of one request into the error of a call whose other requests have made `changes` changes.
     ///
-    /// The kinds that invite a plain retry become [`ErrorKind::Unknown`]. The others name a cause that the caller must
-    /// fix.
+    /// Kinds that would suggest that a plain retry is safe become [`ErrorKind::Unknown`]. The others are kept, since
+    /// they indicate a cause that the caller must fix.
     #[doc(hidden)]
     #[must_use]
     pub fn after_changes(self, changes: usize) -> Self {

@@ -20,10 +20,10 @@ use tokio::time::Instant;
 #[derive(Debug)]
 pub(crate) struct MembershipPolicy {
     known: Arc<KnownMembers>,
-    /// The ids whose last process was wiped or removed. Such a process may belong to another group, whose removals
-    /// don't count.
+    /// The member ids whose latest process this member refused as wiped or removed. Such a process may belong to
+    /// another group, so it is ignored if it reports this member as removed.
     outsiders: Mutex<BTreeMap<NodeId, IdentityRefusal>>,
-    /// The peers that know this member's id with another incarnation.
+    /// The peers that have refused this member because they have a different incarnation on record for its id.
     objectors: watch::Sender<BTreeSet<NodeId>>,
 }
 
@@ -32,8 +32,8 @@ impl MembershipPolicy {
         Self { known, outsiders: Mutex::default(), objectors: watch::Sender::default() }
     }
 
-    /// Waits until the number of peers that know this member's id with another incarnation is `enough`, and returns one
-    /// of them.
+    /// Waits until `enough` accepts the number of peers that have refused this member's incarnation, and returns one of
+    /// those peers.
     pub(crate) async fn objection(&self, enough: impl Fn(usize) -> bool) -> NodeId {
         let mut changes = self.objectors.subscribe();
         loop {
@@ -76,8 +76,8 @@ impl IdentityPolicy for MembershipPolicy {
     fn heeds_removal_by(&self, node: NodeId, incarnation: Incarnation) -> bool {
         let is_heeded = self.known.heeds_removal_by(node, incarnation);
         let mut outsiders = self.outsiders.lock();
-        // The real member is back after a wiped process had its id. It refuses this member, and so never reaches
-        // `admit`.
+        // The real member is back after a wiped process used its id, so trust that id again. `admit` can't do this: the
+        // real member refuses this one, so `admit` is never called for it.
         if is_heeded && outsiders.get(&node) == Some(&IdentityRefusal::OtherIncarnation) {
             outsiders.remove(&node);
         }
@@ -85,14 +85,15 @@ impl IdentityPolicy for MembershipPolicy {
     }
 }
 
-/// Lets a process with a member's id but another incarnation connect for a while, so that the greeting can refuse it.
+/// Lets a process with a member's id but another incarnation connect for a while, so that it can be told of the refusal
+/// in the greeting that follows the connection.
 ///
 /// A transport reports a refusal only to the end that dialled, and a wiped member that lists only itself dials nobody.
 /// Later connections are refused at once, since each would displace a connection of the real member.
 #[derive(Debug)]
 pub(crate) struct DelayedRefusalPolicy {
     policy: Arc<MembershipPolicy>,
-    /// By member: the last process with another incarnation, and the time of its first connection.
+    /// For each member id, the latest process that connected with a different incarnation, and when it first connected.
     met: Mutex<BTreeMap<NodeId, (Peer, Instant)>>,
 }
 
@@ -128,10 +129,10 @@ impl IdentityPolicy for DelayedRefusalPolicy {
     }
 }
 
-/// The maximum number of ids that are remembered.
+/// The maximum number of member ids in each of `outsiders` and `objectors`.
 const IDS_MAX: usize = 256;
 
-/// Running members reach a restarted peer within this time.
+/// The maximum time that running members need to reconnect to a restarted peer.
 pub(crate) const REDIAL_TIME: Duration = Duration::from_secs(5);
 
 #[cfg(test)]

@@ -40,7 +40,8 @@ pub(crate) fn spawn_proposers<A: App>(
 
 /// Sends one batch at a time. The commands that arrive meanwhile form the next batch.
 ///
-/// `roles` counts as changed until any sender has caught up in the present role.
+/// All sender tasks share `roles`. It stays marked as changed until one of them has caught up with the log after the
+/// latest role change.
 async fn propose_batches<A: App>(
     running: Arc<RunningMember<A>>,
     writes: Arc<WriteQueue<A::Reply>>,
@@ -52,10 +53,12 @@ async fn propose_batches<A: App>(
     loop {
         writes.any_admitted().await;
         if has_many_callers {
-            // The first caller's wake-up runs this task ahead of the other callers, whose commands should share the batch.
+            // Yield so that the other callers can add their commands to this batch. Otherwise this task, woken by the
+            // first caller, would run before them.
             tokio::task::yield_now().await;
         }
-        // Catch up first: a member that was down might get its own batch within a snapshot, and so without the replies.
+        // After a role change or a snapshot offer, catch up before proposing. Otherwise this member's batch might come
+        // back to it inside a snapshot, which doesn't produce the replies.
         if roles.lock().borrow().has_changed() || running.transfers.offer.borrow().is_some() {
             let mut present = running.roles.clone();
             present.mark_unchanged();
@@ -87,8 +90,8 @@ async fn propose_batches<A: App>(
     }
 }
 
-/// Measures this member's backlog, and reports it to the other members while this member is busy. Also advances the
-/// retention horizon for request ids.
+/// Periodically measures this member's backlog of committed but unapplied commands, and reports it to the other members
+/// while this member is busy. Also advances the retention horizon for request ids.
 async fn report_backlog<A: App>(
     running: Arc<RunningMember<A>>,
     writes: Arc<WriteQueue<A::Reply>>,
@@ -110,8 +113,8 @@ async fn report_backlog<A: App>(
     }
 }
 
-/// Sends a batch, with retries. Returns the reason if the batch will never be executed. The batch isn't retried within
-/// `time_needed`.
+/// Sends a batch, with retries. Returns the reason if the batch will never be executed. A forwarded batch gets at least
+/// `time_needed` before it is sent again.
 ///
 /// Returns `None` once the batch causes no further work here: it is applied, or its outcome is unknown and no longer
 /// `is_awaited`, and this member has caught up.
@@ -170,7 +173,8 @@ fn result_of(proposed: Result<CommittedProposal<()>, ProposeError>) -> ForwardRe
     }
 }
 
-/// The pause before the next attempt. It doubles while the leader has no space, since each attempt sends a whole batch.
+/// The pause before a batch is sent again. It doubles while the leader refuses batches as overloaded, since each
+/// attempt resends the entire batch.
 #[derive(Default)]
 struct BackOff(Duration);
 
@@ -190,5 +194,6 @@ impl BackOff {
 
 const BACK_OFF_MAX: Duration = Duration::from_secs(1);
 
-/// The time after which a forward counts as lost. It doubles with each loss, so that retries don't fill a slow link.
+/// The initial time after which a batch forwarded to the leader is presumed lost. It doubles with each loss, so that
+/// retries don't saturate a slow link.
 const FIRST_RESEND_AFTER: Duration = Duration::from_secs(1);

@@ -40,12 +40,14 @@ pub(crate) fn force(
     }
     let own = (node, identity.incarnation);
     let survivor_state = SurvivorState::new(own, &log, applied.position.index, (membership_index, membership.clone()));
-    // Ids are never reused, so this stays true however the group changes after its recovery.
+    // The recovery has already been applied. Member ids are never reused, so this check keeps working however the group
+    // changes later.
     if lost.iter().all(|other| survivor_state.membership().is_removed(*other)) {
         warn!(node = node.0, option = "force_recovery", "start_option_already_applied");
         return Ok(());
     }
-    // Otherwise, two survivors that are started with the same option would become two groups.
+    // Require `lost` to list every other member. Otherwise, two survivors that are started with the same option would
+    // become two groups.
     let mut others = survivor_state.membership().members().map(|(other, _)| other).filter(|other| *other != node);
     if let Some(other) = others.find(|other| !lost.contains(other)) {
         return Err(refused(format_args!(

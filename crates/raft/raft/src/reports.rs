@@ -59,7 +59,8 @@ impl<A: App> TypeErasedMember for RunningMember<A> {
 }
 
 impl<A: App> RunningMember<A> {
-    /// Exchanges statuses and maintains the group version. Returns if this program is too old for the group.
+    /// Sends status messages to the peers, and maintains the group version. Returns only if this member's version is
+    /// too old for the group.
     pub(crate) async fn monitor(&self) -> Error {
         tokio::select! {
             biased;
@@ -119,7 +120,8 @@ impl<A: App> RunningMember<A> {
                 found.extend(report.status.failures.iter().map(|failure| (*id, failure)));
             }
         }
-        // A former leader's failure says nothing about its successor's transfer.
+        // Keep only failures on the receiver or the current leader: a former leader's failure says nothing about its
+        // successor's transfer.
         found.retain(|(at, failure)| {
             failure.receiver == receiver && (*at == receiver || Some(*at) == self.role().leader)
         });
@@ -136,15 +138,18 @@ impl<A: App> RunningMember<A> {
         let report = Some(PeerReport { process, status, protocol, committed: self.committed() });
         let contact = PeerContact { heard: Some(Instant::now()), report };
         let earlier = self.health.table.lock().contacts.insert(process.node, contact);
-        // A process drops the statuses that arrive while it starts.
+        // Send a new peer process this member's status right away, since it dropped those that arrived while it was
+        // starting.
         if earlier.and_then(|contact| contact.report).is_none_or(|report| report.process != process) {
             self.health.news.notify_one();
         }
     }
 
-    /// Stops a process of release 0.7.0, which knows no protocol version, with a group version that no program has.
+    /// Stops a member that was downgraded to release 0.7.0. That release ignores protocol versions, so it is sent a
+    /// group version that no application can have.
     ///
-    /// A later process of that member reads the announcement instead.
+    /// If that member has restarted with a later release meanwhile, it reads the real version from the attached
+    /// announcement instead.
     fn stop_downgraded(&self, member: NodeId) {
         warn!(peer = member.0, "stopped_downgraded_member");
         let status = StatusMessage { group_version: u32::MAX, ..self.own_status() };
@@ -172,7 +177,7 @@ impl<A: App> RunningMember<A> {
         }
     }
 
-    /// Builds this member's status message. Also brings the health table in line with the membership.
+    /// Builds this member's status message. Also drops removed members and old transfer failures from the health table.
     fn own_status(&self) -> StatusMessage {
         let membership = self.membership();
         let applied = self.driver.applied_index();

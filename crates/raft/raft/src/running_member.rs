@@ -1,4 +1,4 @@
-//! A member that takes part in its group, and its requests other than commands.
+//! A member that is running in its group, and its operations other than proposing commands.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -36,15 +36,16 @@ pub(crate) struct RunningMember<A: App> {
     pub(crate) state: Arc<AppState<A>>,
     pub(crate) transfers: Arc<SnapshotTransferState>,
     pub(crate) read_indexes: mpsc::Sender<ReadIndexRequester>,
-    /// The nodes without a group that send inquiries, each with the lowest versions that it can have.
+    /// Broadcasts each inquiry from a node that has no group yet, with the minimum versions that the node is known to
+    /// run.
     pub(crate) newcomers: broadcast::Sender<(Peer, Version)>,
     pub(crate) machine: StateMachineHandle<A>,
     pub(crate) health: PeerHealthTracker,
     pub(crate) request_timeout: Duration,
     pub(crate) boot: BootNonce,
-    /// `None` for an application without a block store.
+    /// The application's block store, if it has one.
     pub(crate) store: Option<Arc<dyn ExternalStore>>,
-    /// Whether the application can restore a snapshot without blocks.
+    /// Whether the application can restore a snapshot that lists the blocks without their data.
     pub(crate) accepts_lists: bool,
 }
 
@@ -161,8 +162,8 @@ impl<A: App> RunningMember<A> {
         node == self.driver.node() || self.peers().iter().any(|peer| peer.id == node && peer.connected)
     }
 
-    /// Waits until `node` is connected. A wiped member is still in the configuration, so no membership change has
-    /// contacted it.
+    /// Waits until `node` is connected. A successful membership change doesn't prove that: a wiped member is still in
+    /// the configuration, so adding it again doesn't contact it.
     async fn until_connected(&self, node: NodeId, address: &PeerAddress) -> Result<(), Error> {
         let response = async {
             while !self.is_connected(node) {
@@ -187,8 +188,8 @@ impl<A: App> RunningMember<A> {
         self.requests.change_members(change, self.request_timeout).await.map(drop)
     }
 
-    /// The incarnation of a member, or of a node without a group. A member of another group isn't accepted, since it
-    /// would lose its data.
+    /// Returns the incarnation of `node`: from the membership, or else from its inquiries as a node without a group. A
+    /// member of another group isn't accepted, since it would lose its data.
     async fn incarnation_of(&self, node: NodeId, address: &PeerAddress) -> Result<Incarnation, Error> {
         let membership = self.membership();
         match membership.incarnation(node) {
@@ -201,10 +202,11 @@ impl<A: App> RunningMember<A> {
             None => {}
         }
         let mut newcomers = self.newcomers.subscribe();
-        // Remember the earlier address, since no configuration would restore one that came from the member list.
+        // Remember the peer's current address, to restore it on failure. It may come from the builder's member list, in
+        // which case no configuration has it.
         let earlier = self.transport.peers().into_iter().find(|peer| peer.node == node).and_then(|peer| peer.address);
         self.transport.set_peer(node, Some(address.clone()));
-        // The group version may be just about to rise.
+        // Also require the version that all members run, since the group version may be about to rise to it.
         let needed = || self.health.versions.group().max(self.common_version().app);
         let mut too_old = None;
         let mut refusals = 0;
@@ -229,7 +231,8 @@ impl<A: App> RunningMember<A> {
         let found = match (heard.or_else(|| self.membership().incarnation(node)), too_old) {
             _ if let Err(outdated) = &protocol => Err(outdated.clone()),
             (Some(incarnation), _) => self.check_address(node, incarnation, address).await.map(|()| incarnation),
-            // Version 0 is never stated, so a few messages without a version prove nothing.
+            // A node with version 0 sends no version message, so a few inquiries without one don't prove that it is too
+            // old: the messages may be lost.
             (None, Some(0)) if refusals < OLD_INQUIRIES_MAX => Err(ErrorKind::Unavailable.saying(format_args!(
                 "member {node} hasn't stated its application version in time: check that it has version {} or later, and \
                  repeat the call",
@@ -259,8 +262,8 @@ pub(crate) fn change_error(error: MemberChangeError) -> Error {
     kind.saying(error)
 }
 
-/// A newcomer is refused only after this many messages without a version, because the messages with its version may be
-/// lost.
+/// The number of messages without a sufficient application version after which a joining node is refused. Fewer aren't
+/// conclusive, because the messages with its version may be lost.
 const OLD_INQUIRIES_MAX: u32 = 20;
 
 /// The time before a refused request is repeated.

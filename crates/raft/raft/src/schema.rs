@@ -1,4 +1,4 @@
-//! Refuses a program whose types would give stored or received data another meaning.
+//! Refuses to run a build of the application whose types would misread stored or received data.
 //!
 //! Postcard encodes neither names nor types, so an edited type may still decode old bytes. Each member therefore records the
 //! [shapes](shape) of its command and of its stored replies in the file `types`, and compares them at each start. A new member
@@ -38,29 +38,29 @@ use crate::snapshot::Snapshot;
 use crate::storage::checked_file;
 use crate::storage::files::{FileStore, if_found};
 
-/// The types of one member.
+/// The serialized types of this member's application, and the state of their compatibility checks.
 pub(crate) struct MemberTypeSchema {
-    /// Includes the removed variants of earlier programs.
+    /// The application's command and reply types, including the enum variants that only earlier builds had.
     types: Mutex<ProgramTypes>,
     pub(crate) members: MemberTypes,
     accepted: Vec<String>,
     check: TypeCheckMode,
     received: Mutex<ReceivedSnapshotTypes>,
-    /// The peers whose types a member without a group has compared with its own.
+    /// The peers whose types this member has checked against its own while looking for its group.
     compared: Mutex<BTreeSet<NodeId>>,
-    /// The kinds of data that were logged as unchecked.
+    /// The kinds of data for which `types_not_compared` has been logged, so that it is logged only once for each.
     unchecked: Mutex<BTreeSet<&'static str>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TypeCheckMode {
     On,
-    /// No type is traced or compared, and all records match every type.
+    /// Types are neither traced nor compared, and the types that this member records are compatible with any type.
     Off,
 }
 
 impl MemberTypeSchema {
-    /// `accepted` has the ids of the changes that the user allows.
+    /// Traces the types of `app`. `accepted` has the ids that were passed to `Builder::accept_type_change`.
     pub(crate) fn new<A: App>(app: &A, check: TypeCheckMode, accepted: Vec<String>) -> Self {
         let types = match check {
             TypeCheckMode::On => ProgramTypes { command: StoredType::of::<A::Command>(), reply: app.stored_reply() },
@@ -81,7 +81,7 @@ impl MemberTypeSchema {
         self.types.lock().clone()
     }
 
-    /// Compares the program with the one that last ran on this storage.
+    /// Checks that this application's types are compatible with those of the build that last ran on this storage.
     pub(crate) fn check_stored(&self, files: &dyn FileStore) -> Result<(), Error> {
         let old = load::<ProgramTypes>(files, TYPES);
         self.members.resume(load(files, MEMBER_TYPES), old.as_ref().map(|old| old.command.shape.clone()));
@@ -92,24 +92,25 @@ impl MemberTypeSchema {
         self.check(&old, &files.to_string())
     }
 
-    /// Compares the program with that of a member of the group to join.
+    /// Checks that this application's types are compatible with those of `peer`, a member of the group being joined.
     pub(crate) fn check_peer(&self, types: &ProgramTypes, peer: NodeId) -> Result<(), Error> {
         self.compared.lock().insert(peer);
         self.members.note(peer, types.command.shape.clone());
         self.check(types, &format!("member {peer}"))
     }
 
-    /// Records the types of a member of this member's group.
+    /// Records the command type that another member of the group has reported.
     pub(crate) fn take_member_types(&self, process: Peer, types: ProgramTypes) {
         self.members.hear(process, types.command.shape);
     }
 
-    /// The command types that a member which joins or bootstraps a group with this one must expect in it.
+    /// Returns the command types in use in this member's group, for a node that joins it or bootstraps with it: this
+    /// member's own, and any that lack some of its commands.
     pub(crate) fn command_shapes(&self) -> Vec<Shape> {
         self.members.with_narrower(self.types().command.shape)
     }
 
-    /// Whether the types of `peer` have yet to arrive, before this member may join its group.
+    /// Whether this member must still receive and check the types of `peer` before it may join that peer's group.
     pub(crate) fn awaits_types(&self, peer: NodeId) -> bool {
         self.check == TypeCheckMode::On && !self.compared.lock().contains(&peer)
     }
@@ -120,7 +121,8 @@ impl MemberTypeSchema {
         }
     }
 
-    /// Compares the program with the one that wrote the data in `source`.
+    /// Checks that this application's types can read data that was written with the `old` types. `source` describes
+    /// that data in error messages.
     fn check(&self, old: &ProgramTypes, source: &str) -> Result<(), Error> {
         if self.check == TypeCheckMode::Off {
             return Ok(());
@@ -133,7 +135,7 @@ impl MemberTypeSchema {
         self.check_reply(old, source)
     }
 
-    /// As [`check`](Self::check), for a backup, which contains no commands.
+    /// As [`check`](Self::check), but only for the reply type. Used for backups, which contain no commands.
     pub(crate) fn check_reply(&self, old: &ProgramTypes, source: &str) -> Result<(), Error> {
         let mut types = self.types.lock();
         let Some((new, old)) = types.reply.as_mut().zip(old.reply.as_ref()) else { return Ok(()) };
@@ -144,13 +146,14 @@ impl MemberTypeSchema {
         unless_accepted(&self.accepted, outcome)
     }
 
-    /// Records the types, once all checks have passed. A full disk must not prevent the start.
+    /// Stores the types on disk, once all checks have passed. Errors are only logged, since a full disk must not
+    /// prevent the start.
     pub(crate) fn record(&self, files: &dyn FileStore) {
         let types = self.types();
         self.members.start(types.command.shape.clone());
         let members = self.members.record();
-        // Store the members' types first: until then, the old record of this member's types is the only evidence of
-        // their program.
+        // Store the other members' types first. Until that succeeds, this member's old `types` file is the only
+        // evidence of which build they run, so it must not be overwritten.
         let has_members = load(files, MEMBER_TYPES) == members || store_members(files, members.as_ref()).is_ok();
         if has_members && load(files, TYPES).as_ref() != Some(&types) {
             store(files, TYPES, &types).unwrap_or_else(|error| not_kept(&error));
@@ -166,13 +169,14 @@ fn refused(source: &str, change: &TypeChange) -> Error {
     ErrorKind::Unsupported.saying(format_args!("this program doesn't match the data of {source}: {change}"))
 }
 
-/// Reads a record. The data itself may be intact, so a damaged record only disables the type check.
+/// Reads the type record in the file `name`. A damaged record is logged and only disables the type check, since the
+/// data that it describes may be intact.
 fn load<T: DeserializeOwned>(files: &dyn FileStore, name: &str) -> Option<T> {
     let read = checked_file::verify(files, name).and_then(|()| Ok(checked_file::open(files, name)?.0));
     if_found(read).inspect_err(not_kept).ok().flatten()
 }
 
-/// Writes a record. The file's format byte is the version of the record.
+/// Writes a type record to the file `name`. The file's format byte serves as the record's version.
 fn store(files: &dyn FileStore, name: &str, record: &(impl Serialize + DeserializeOwned)) -> io::Result<()> {
     checked_file::write(files, name, record, Snapshot::of_bytes(|_| Ok(()))).map(drop)
 }

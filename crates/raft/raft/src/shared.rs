@@ -65,8 +65,8 @@ impl<A: App> SharedMemberState<A> {
         running.requests.removal_fence().superseded_by()
     }
 
-    /// Improves a timeout error: names the fence, a stuck state machine or a full log as its cause, instead of a
-    /// missing majority.
+    /// Rewrites a timeout error to state its real cause, if that is a fence, a stuck state machine or a full log rather
+    /// than a missing majority.
     pub(crate) fn explain(&self, error: Error) -> Error {
         if let (Some(by), ErrorKind::Unavailable | ErrorKind::Unknown) = (self.superseded_by(), error.kind()) {
             return superseded(error.kind(), by);
@@ -105,7 +105,7 @@ impl<A: App> SharedMemberState<A> {
         self.observer.report_status(|| self.status());
     }
 
-    /// Reports the last status, now or when an observer is attached.
+    /// Reports the stopped member's final status to the observer, either now or once one is attached.
     pub(crate) fn report_stop(&self) {
         self.observer.note_stop();
         self.report_status();
@@ -163,7 +163,8 @@ impl<A: App> SharedMemberState<A> {
     }
 }
 
-/// Publishes why the member stopped when dropped, and so also after a panic or the end of the runtime.
+/// Publishes the reason why the member stopped. It does so on drop, which also covers a panic and a shutdown of the
+/// runtime.
 pub(crate) struct StopReasonPublisher<A: App> {
     pub(crate) shared: Arc<SharedMemberState<A>>,
     pub(crate) reason: Error,

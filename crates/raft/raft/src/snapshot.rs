@@ -13,7 +13,7 @@ use crate::schema::variants::have_same_variants;
 /// A frozen state, which is written while later commands are applied.
 pub struct Snapshot {
     write: Box<WriteFn>,
-    /// Whether a block list on disk keeps all of this state.
+    /// Whether the on-disk block list of `blockraft-raft-blocks` stores everything that this snapshot contains.
     pub(crate) is_of_block_list: bool,
 }
 
@@ -22,8 +22,8 @@ type WriteFn = dyn FnOnce(&mut dyn Write) -> io::Result<()> + Send;
 impl Snapshot {
     /// A snapshot of items, such as the pairs of a cloned map, for [`SnapshotReader::items`].
     ///
-    /// One item is encoded at a time, and test-decoded: the log must not be dropped for a snapshot that can't be read.
-    /// A small state can be a single item.
+    /// Items are encoded one at a time. Each is decoded again as a check, so that the log is never compacted in favour
+    /// of an unreadable snapshot. A small state can be a single item.
     #[must_use]
     pub fn of_items(items: impl IntoIterator<Item: Serialize + DeserializeOwned> + Send + 'static) -> Self {
         Self::of_bytes(|out| items.into_iter().try_for_each(|item| write_noted(out, &item)))
@@ -35,7 +35,8 @@ impl Snapshot {
         Self { write: Box::new(write), is_of_block_list: false }
     }
 
-    /// For `blockraft-raft-blocks`. A wrapper that adds anything to this snapshot makes a new one, without the mark.
+    /// For `blockraft-raft-blocks`: marks this snapshot as containing only what its on-disk block list stores. A
+    /// wrapper that adds its own data creates a new snapshot, which lacks the mark.
     #[doc(hidden)]
     #[must_use]
     pub fn of_block_list(self) -> Self {
@@ -65,14 +66,16 @@ impl<'a> SnapshotReader<'a> {
     /// # Errors
     /// The snapshot has ended, can't be read, or has an item of another type.
     pub fn item<T: DeserializeOwned>(&mut self) -> io::Result<T> {
-        // A program may try an item that older snapshots don't have.
+        // Skip the type check at the end of the snapshot: an application may try to read an item that older snapshots
+        // don't have.
         if !self.0.fill_buf()?.is_empty() {
             note::<T>()?;
         }
         self.own_item()
     }
 
-    /// As [`item`](Self::item), for this crate's own types, which have versioned formats.
+    /// As [`item`](Self::item), but without the type check. Used for this crate's own types, which have versioned
+    /// formats.
     pub(crate) fn own_item<T: DeserializeOwned>(&mut self) -> io::Result<T> {
         let mut length = [0; 4];
         let mut bytes = Vec::new();
@@ -116,7 +119,7 @@ fn write_noted<T: Serialize + DeserializeOwned>(out: &mut dyn Write, item: &T) -
     write_item(out, item)
 }
 
-/// Writes four bytes of length, and the encoding of `item`.
+/// Writes the encoding of `item` with a four-byte length prefix.
 pub(crate) fn write_item(out: &mut dyn Write, item: &(impl Serialize + DeserializeOwned)) -> io::Result<()> {
     let bytes = encode_readable(item)?;
     let length =
@@ -131,7 +134,7 @@ pub(crate) fn encode_readable<T: Serialize + DeserializeOwned>(value: &T) -> io:
     append_readable(value, Vec::with_capacity(64))
 }
 
-/// As [`encode_readable`], at the end of `bytes`.
+/// As [`encode_readable`], but appends the encoding to `bytes`.
 pub(crate) fn append_readable<T: Serialize + DeserializeOwned>(value: &T, bytes: Vec<u8>) -> io::Result<Vec<u8>> {
     let start = bytes.len();
     let with_advice = |error: io::Error| io::Error::new(error.kind(), format!("{error}; {UNSUPPORTED}"));
@@ -156,7 +159,7 @@ pub(crate) fn append_encoded<T: Serialize>(value: &T, mut bytes: Vec<u8>) -> io:
 /// ignores.
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
     postcard::from_bytes_exact(bytes).map_err(|error| {
-        // postcard's own messages are only the names of its variants.
+        // Provide readable causes, since postcard's own messages are only the names of its error variants.
         let cause = match error {
             DeserializerError::TrailingBytes => "bytes are left over after the value",
             DeserializerError::Decode(DecodeError::Pop(_)) => "the input is truncated",

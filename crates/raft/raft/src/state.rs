@@ -18,18 +18,21 @@ use crate::external::store::ExternalStore;
 use crate::snapshot::Snapshot;
 
 pub(crate) struct AppState<A> {
-    /// `None` before the start, after the stop, and after a change that failed halfway.
+    /// The application and its applied position. `None` before the member starts, after it stops, and after a change
+    /// that failed halfway.
     replica: RwLock<Option<Box<AppReplica<A>>>>,
-    /// With an apply thread, readers await `changed`, so that no thread of the runtime blocks during a long change.
+    /// Whether changes run on a separate apply thread. If so, readers await `changed` instead of the lock, so that no
+    /// runtime thread blocks during a long change.
     has_apply_thread: bool,
     changed: Notify,
-    /// Lets a change wait for the readers that the previous change blocked: each of them keeps a sender until it has
-    /// read.
+    /// Lets a change wait for the readers that the previous change blocked. Each such reader holds a sender until it
+    /// has read, so the channel closes when all are done.
     held_up: Mutex<Option<(mpsc::Sender<()>, mpsc::Receiver<()>)>>,
     busy_since: Mutex<Option<Instant>>,
-    /// Set while a change waits for the lock.
+    /// Set while a change to the state waits for readers to release the `replica` lock.
     pub(crate) waits_for_reader: Arc<AtomicBool>,
-    /// Set before a shutdown, which waits for no full snapshot and no restore.
+    /// Set before a shutdown. It cancels any full snapshot or restore in progress, so that the shutdown needn't wait
+    /// for them.
     pub(crate) is_stopping: AtomicBool,
     pub(crate) store: Option<Arc<dyn ExternalStore>>,
 }
@@ -71,7 +74,7 @@ impl<A: App> AppState<A> {
         }
     }
 
-    /// As [`read`](Self::read), on a thread that may block. Waits for a change for `timeout` at most.
+    /// As [`read`](Self::read), on a thread that may block. Waits at most `timeout` for a running change to finish.
     pub(crate) async fn read_blocking<T: Send + 'static>(
         self: &Arc<Self>,
         timeout: Duration,
@@ -120,7 +123,8 @@ impl<A: App> AppState<A> {
         let result = catching(|| change(&mut replica))?;
         *guard = Some(replica);
         *self.busy_since.lock() = None;
-        // With a backlog, the next change follows at once, and would otherwise overtake the threads that wait to read.
+        // Unlock fairly: under a backlog the next change follows at once, and would otherwise overtake the threads that
+        // wait to read.
         RwLockWriteGuard::unlock_fair(guard);
         self.changed.notify_waiters();
         Ok(result)
@@ -131,7 +135,7 @@ impl<A: App> AppState<A> {
         self.replica.read().as_ref().map(|replica| replica.applied.anchor())
     }
 
-    /// Notes that a change is due, and returns since when it has been.
+    /// Marks the state machine as busy with a change, unless it already is, and returns when it became busy.
     pub(crate) fn mark_busy(&self) -> Instant {
         *self.busy_since.lock().get_or_insert_with(Instant::now)
     }
@@ -145,17 +149,19 @@ impl<A: App> AppState<A> {
         self.busy_since.lock().map(|since| since.elapsed())
     }
 
-    /// Both parts of the state at the same entry. Blocks during a change. A panic in the snapshot becomes an error.
+    /// Takes a snapshot of the application, together with the library's state at the same log entry. Blocks during a
+    /// change. A panic in the snapshot becomes an error.
     pub(crate) fn freeze(&self) -> io::Result<(AppliedState, Snapshot)> {
         self.freeze_as(A::snapshot)
     }
 
-    /// As [`freeze`](Self::freeze), for another view of the state.
+    /// As [`freeze`](Self::freeze), but `take` makes the snapshot, for example with `App::fingerprint`.
     pub(crate) fn freeze_as(&self, take: impl FnOnce(&A) -> Snapshot) -> io::Result<(AppliedState, Snapshot)> {
         self.freeze_with(|app| Some(take(app)))?.ok_or_else(gone)
     }
 
-    /// As [`freeze`](Self::freeze), for another kind of snapshot, which the application may not have.
+    /// As [`freeze`](Self::freeze), but `take` makes the snapshot, and returns `None` if the application doesn't offer
+    /// that kind.
     pub(crate) fn freeze_with(
         &self,
         take: impl FnOnce(&A) -> Option<Snapshot>,
@@ -179,6 +185,6 @@ fn gone() -> io::Error {
     io::Error::other("the state machine has stopped")
 }
 
-/// How long a change waits for the readers that the last change blocked. A fair lock would wait for ever for a future
-/// that nobody polls.
+/// The maximum time that a change waits for the readers that the previous change blocked. A fair lock would wait
+/// forever for a reader whose future is no longer polled.
 const READER_TIME_MAX: Duration = Duration::from_millis(10);

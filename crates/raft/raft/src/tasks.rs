@@ -1,8 +1,8 @@
-//! Runs many futures as one.
+//! A minimal executor that runs many futures within a single task.
 //!
-//! The parts of a member thus stop together, and pass work to each other without waking another thread. Woken futures
-//! are polled in the order of their start. A simulation depends on that order, because tokio's `watch` wakes in random
-//! order.
+//! A member's background tasks thus stop together, and pass work to each other without waking another thread. Woken
+//! futures are polled in the order in which they were spawned. A simulation depends on that order, because tokio's
+//! `watch` wakes in random order.
 
 use core::fmt;
 use core::future::poll_fn;
@@ -14,7 +14,7 @@ use std::task::Wake;
 
 use parking_lot::Mutex;
 
-/// Starts futures within a call of [`run`](Self::run).
+/// A handle that spawns futures into a running call of [`run`](Self::run).
 #[derive(Clone)]
 pub struct ScopedTasks(Weak<Mutex<RunQueue>>);
 
@@ -30,7 +30,7 @@ struct RunQueue {
 type Task = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 impl ScopedTasks {
-    /// Runs `main` and all that it spawns. The end of `main` drops the other futures.
+    /// Runs `main` together with all futures that it spawns. When `main` finishes, the other futures are dropped.
     pub async fn run<F: Future>(main: impl FnOnce(Self) -> F) -> F::Output {
         let schedule = Arc::new(Mutex::new(RunQueue { woken: vec![MAIN], ..RunQueue::default() }));
         let tasks = Self(Arc::downgrade(&schedule));

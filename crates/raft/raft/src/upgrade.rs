@@ -32,7 +32,8 @@ impl<A: App> RaftNode<A> {
 }
 
 impl<A: App> RunningMember<A> {
-    /// Succeeds once the group has reached `version`. Waits only while the outcome is unclear.
+    /// Succeeds once the group has reached application version `version`. Fails at once if a member is known to run an
+    /// older one, and otherwise waits briefly for the members' reports.
     pub(crate) async fn require_version(&self, version: u32) -> Result<(), Error> {
         let versions = &self.health.versions;
         let mut began = None;
@@ -82,7 +83,8 @@ impl<A: App> RunningMember<A> {
                     versions.reported.notified().await;
                 }
             };
-            // An outdated membership may lack a member with an older program.
+            // Catch up before raising the group version: a stale membership may omit a new member that runs an older
+            // version.
             tokio::select! {
                 biased;
                 () = heard_more => {}
@@ -91,7 +93,8 @@ impl<A: App> RunningMember<A> {
         }
     }
 
-    /// The versions that all members run now.
+    /// Returns the highest application and protocol versions that all members currently support. A disconnected member
+    /// is assumed to have the lowest.
     pub(crate) fn common_version(&self) -> Version {
         let of_peer = |peer: &PeerHealth| {
             let app = running_version(peer)?;
@@ -102,7 +105,8 @@ impl<A: App> RunningMember<A> {
         versions.fold(self.health.versions.own, Version::lowest)
     }
 
-    /// Fails if the group has passed the `protocol` of the new member `node`, or is just about to.
+    /// Fails if the joining member `node` is too old: its `protocol` version is below the group's, or below the one
+    /// that the group is about to reach.
     pub(crate) fn require_protocol(&self, node: NodeId, protocol: u32) -> Result<(), Error> {
         if self.health.versions.has_passed(protocol) || self.common_version().protocol > protocol {
             return Err(ErrorKind::Unsupported.saying(format_args!(
@@ -132,7 +136,7 @@ fn obstacle(peer: &PeerHealth) -> String {
     }
 }
 
-/// How long a command waits for the first statuses of members that have just started.
+/// The maximum time that a command waits for members that have just started to report their versions and types.
 pub(crate) const REPORT_TIME: Duration = Duration::from_secs(2);
 
 /// How often the versions are checked, since a member's removal may raise the version without any status message.

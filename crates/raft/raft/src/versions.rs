@@ -1,7 +1,8 @@
 //! The group's versions: the highest application and protocol versions that all members have run at the same time.
 //!
-//! They begin at the versions of the initial members, and only rise, so members can spread them as a maximum, without a
-//! log entry. Each member stores them, so that commands never again depend on all members being up.
+//! They begin at the versions of the initial members, and only rise. So they need no log entry: each member adopts the
+//! highest value that a peer reports. Each member also stores them, so that once a version is reached, its commands
+//! don't require all members to be up.
 
 use core::sync::atomic::{AtomicU32, Ordering};
 use core::time::Duration;
@@ -20,16 +21,18 @@ use crate::storage::identity::StoredMemberIdentity;
 
 pub(crate) struct GroupVersionTracker {
     pub(crate) own: Version,
-    /// Notified when a status may have changed the group's versions.
+    /// Notified when a peer's status message may have changed the group's versions.
     pub(crate) reported: Notify,
     group: AtomicVersion,
-    /// The highest versions of the group that any member has found.
+    /// The highest group versions that any member has reported or this one has determined. They may not be stored and
+    /// in effect yet.
     heard: AtomicVersion,
-    /// Weak, because a stop waits until the directory is free, while callers may still hold this value.
+    /// A weak reference, because stopping the member waits until its directory is released, while callers may still
+    /// hold this tracker.
     files: Weak<dyn FileStore>,
 }
 
-/// The versions of a program or of a group. Each rises independently.
+/// The application and protocol versions of a member or a group. Each rises independently.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Version {
     pub(crate) app: u32,
@@ -48,7 +51,7 @@ impl Version {
         self.lowest(other) != self
     }
 
-    /// Whether a program of this version sends and reads announcements.
+    /// Whether a member with this protocol version sends and reads version announcements. Release 0.7.0 doesn't.
     pub(crate) const fn announces(self) -> bool {
         self.protocol > Self::FIRST.protocol
     }
@@ -68,7 +71,7 @@ impl Version {
 
 impl GroupVersionTracker {
     pub(crate) async fn open(own: Version, files: &Arc<dyn FileStore>) -> Result<Self, Error> {
-        // The peers know the versions too, so a damaged file needn't stop the member.
+        // Treat a damaged version file as version 0 instead of stopping: the peers report the group's versions again.
         let app = if_found(with_files(files, load).await).inspect_err(not_kept).ok().flatten().unwrap_or(0);
         let identity = with_files(files, StoredMemberIdentity::load).await.inspect_err(not_kept);
         let stored = Version { app, protocol: identity.map_or(Version::FIRST.protocol, |(_, protocol)| protocol) };
@@ -168,7 +171,8 @@ pub(crate) fn load(files: &dyn FileStore) -> io::Result<u32> {
     Ok(checked_file::open(files, NAME)?.0)
 }
 
-/// Stores the group's application version. This also replaces the version that an abandoned bootstrap has left.
+/// Stores the group's application version. Version 0 removes the file, which an abandoned bootstrap may have left
+/// behind.
 pub(crate) fn store(files: &dyn FileStore, group: u32) -> io::Result<()> {
     if group == 0 {
         return files.remove(NAME);

@@ -20,8 +20,9 @@ impl<A: App> RaftNode<A> {
     /// Makes exactly the members `ids` the voters, in one joint-consensus step. Works on every member.
     ///
     /// Listed learners are promoted once they have caught up, and the call waits for as long as they stay connected.
-    /// Unlisted voters become learners, and a demoted leader hands over. Nobody is removed. With a replicated block store, the
-    /// call waits for blocks as [`add_member`](Self::add_member) and [`remove_member`](Self::remove_member) do.
+    /// Unlisted voters become learners, and a demoted leader transfers leadership. Nobody is removed. With a replicated
+    /// block store, the call waits for blocks as [`add_member`](Self::add_member) and
+    /// [`remove_member`](Self::remove_member) do.
     ///
     /// # Errors
     /// [`ErrorKind::Invalid`] if `ids` is empty or names a non-member, and [`ErrorKind::Conflict`] if another call changed
@@ -43,8 +44,9 @@ impl<A: App> RaftNode<A> {
 
     /// Makes the voter `id` a learner, and leaves the other members as they are. Works on every member.
     ///
-    /// A demoted leader hands over. For a learner, the call does nothing. [`add_member`](Self::add_member) promotes the
-    /// member again. With a replicated block store, the call waits for blocks as [`remove_member`](Self::remove_member) does.
+    /// A demoted leader transfers leadership. For a learner, the call does nothing. [`add_member`](Self::add_member)
+    /// promotes the member again. With a replicated block store, the call waits for blocks as
+    /// [`remove_member`](Self::remove_member) does.
     ///
     /// During a demotion, [`members`](Self::members) lists the member in both `outgoing` and `learners`.
     ///
@@ -58,7 +60,8 @@ impl<A: App> RaftNode<A> {
 }
 
 impl<A: App> RunningMember<A> {
-    /// Returns once a committed configuration meets `goal`. This member's configuration must be fresh.
+    /// Changes the voters as `goal` requests, and returns once that is committed. The caller must have refreshed the
+    /// membership.
     pub(crate) async fn change_voters(&self, goal: &RequestedVoters) -> Result<(), Error> {
         if self.store.is_none() {
             return self.request_voters(goal).await;
@@ -81,8 +84,8 @@ impl<A: App> RunningMember<A> {
             }
             let remaining = if wanted.is_superset(&voters) { BTreeSet::new() } else { wanted.clone() };
             self.until_complete(&RequiredMembers { promoted: &wanted - &voters, voters: remaining }).await?;
-            // Use an exact voter set: only that goal fails if another change comes first, which the completeness check
-            // wouldn't cover.
+            // Request an exact voter set, because only that kind of request fails if another change commits first. The
+            // check above that the voters have all blocks wouldn't cover such a change.
             let now = self.membership();
             let is_exact = matches!(goal, RequestedVoters::Exactly(_));
             let changed = if now.voters == before.voters && !now.is_joint() || now.voters.keys().eq(&wanted) {
@@ -97,10 +100,11 @@ impl<A: App> RunningMember<A> {
         }
     }
 
-    /// Removes `id` once a majority of the other voters has all blocks. This member's configuration must be fresh.
+    /// Removes `id` once a majority of the other voters has all blocks. The caller must have refreshed the membership.
     pub(crate) async fn remove_block_holder(&self, id: NodeId) -> Result<(), Error> {
         if self.membership().incarnation(id).is_some() {
-            // A removal can't name the configuration that was checked, but a demotion does.
+            // Demote a voter before removing it: unlike a removal, a demotion fails if the voters have changed since
+            // their blocks were checked.
             let is_voter = self.membership().is_voter(id);
             let demoted = if is_voter { self.change_voters(&RequestedVoters::Demote(id)).await } else { Ok(()) };
             if let Err(error) = demoted
@@ -131,7 +135,8 @@ impl<A: App> RunningMember<A> {
         })
     }
 
-    /// The work of responding to a peer's request; `None` if too many requests are pending.
+    /// Returns the future that handles a peer's request to change the voters, or `None` if too many requests are
+    /// pending.
     pub(crate) fn serve_voters(
         &self,
         peer: NodeId,

@@ -1,14 +1,15 @@
-//! The commands of this member's callers, from their arrival to their replies.
+//! The write queue, which tracks the commands of this member's callers from their arrival to their replies.
 //!
 //! The member learns the outcome of its batches from its own state machine. A batch that was overtaken by one with a
 //! higher sequence number is never executed, so its commands return to the queue.
 //!
-//! So do the commands of a batch whose number was used before a restart, which the boot nonce reveals. If a received snapshot
-//! covers the number, the outcome is `Unknown`, because snapshots contain no replies. Replies are computed locally, so they
-//! need no encoding or size limit, but a caller on a follower waits until that follower has applied the entry.
+//! Commands also return to the queue if a batch from before a restart, recognised by its boot nonce, has used their
+//! batch's number. If a received snapshot covers the number, the outcome is `Unknown`, because snapshots contain no
+//! replies. Replies are computed locally, so they need no encoding or size limit, but a caller on a follower waits
+//! until that follower has applied the entry.
 //!
-//! A batch keeps its slot after its callers are gone, since its work remains. Commands that can't get a reply in time
-//! are refused while they are still in the queue, where a refusal is safe to retry.
+//! A batch still counts as in flight after its callers are gone, since it must still be applied. Commands that can't
+//! get a reply in time are refused while they are still in the queue, where a refusal is safe to retry.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, VecDeque};
@@ -31,36 +32,37 @@ use crate::external::command::OriginalCommand;
 pub(crate) struct WriteQueue<R> {
     pub(crate) own: Peer,
     commands: Mutex<WriteQueueState<R>>,
-    /// Notified when a command arrives, or the window may have opened.
+    /// Notified when a command arrives, or admission control may allow another batch.
     arrived: Notify,
     capacity_freed: Notify,
 }
 
 struct WriteQueueState<R> {
-    /// Commands that aren't in any log, and so can't be executed yet.
+    /// The calls that are waiting for a batch. They aren't in any log, so they can still be refused safely.
     queue: VecDeque<QueuedCommand<R>>,
     queued: WriteQueueLoad,
-    /// Set when overload has made a command wait too long, until the queue is empty. Calls that find more commands in
-    /// the queue are refused at once.
+    /// A temporary limit on the queued commands, above which new calls are refused at once. Set when overload has made
+    /// a command wait too long, and cleared when the queue is empty.
     queued_max: Option<usize>,
-    /// Whether the last batch left commands in the queue, or the window kept them there.
+    /// Whether commands remained in the queue because the last batch was full, or because admission control held them
+    /// back.
     is_saturated: bool,
-    /// Batches that may be in a log.
+    /// The batches in flight, by sequence number: they have been sent, and may be in a log.
     open: BTreeMap<SessionSequenceNumber, OpenBatch<R>>,
-    /// The highest sequence number that this process has given out or seen executed.
+    /// The highest batch sequence number that this process has assigned or seen executed.
     newest: SessionSequenceNumber,
     closed: Option<Error>,
     admission: WriteAdmissionControl,
     kind_costs: CommandKindCosts,
     /// Whether the leader has refused the last batch for lack of space.
     is_leader_full: bool,
-    /// Set from such a refusal until [`WriteQueue::resume`].
+    /// Set from the leader's refusal for lack of space until [`WriteQueue::resume`]. No new batch is started meanwhile.
     is_backing_off: bool,
 }
 
 #[derive(Clone, Copy, Default)]
 struct WriteQueueLoad {
-    /// The application's commands, of which a call may have several.
+    /// The number of application commands. One call may have several.
     commands: usize,
     bytes: usize,
 }
@@ -76,13 +78,14 @@ struct OpenBatch<R> {
 struct QueuedCommand<R> {
     call: EncodedCallCommands,
     deadline: Instant,
-    /// The number of commands that were in the queue when this call arrived.
+    /// The number of commands that were ahead of this call in the queue when it arrived.
     behind: usize,
-    /// `None` once the response was sent. Dropping the sender reports an unknown outcome.
+    /// The channel for the caller's result; `None` once that is sent. Dropping the sender reports an unknown outcome.
     caller: Option<oneshot::Sender<Result<CallReplies<R>, Error>>>,
 }
 
-/// The replies to all commands of a call but the last, and the last reply. A single command needs no list.
+/// The replies to one call: a list of all but the last, and the last. This split avoids an allocation for a single
+/// command.
 pub(crate) type CallReplies<R> = (Vec<R>, R);
 
 /// A batch on its way to the leader.
@@ -90,9 +93,9 @@ pub(crate) struct OutgoingBatch {
     pub(crate) sequence: SessionSequenceNumber,
     pub(crate) body: Bytes,
     pub(crate) commands: usize,
-    /// How long the replies may take at the present load.
+    /// The estimated time until the batch's replies are ready, at the current load.
     pub(crate) time_needed: Duration,
-    /// Resolves when the batch has released its slot.
+    /// Resolves when the batch is no longer in flight.
     pub(crate) settled: oneshot::Receiver<()>,
 }
 
@@ -127,7 +130,7 @@ impl<R> WriteQueue<R> {
         reply.await.unwrap_or_else(|_| Err(ErrorKind::Unknown.saying(UNKNOWN)))
     }
 
-    /// Returns the command if the queue is full.
+    /// Adds `command` to the queue, or gives it back to the caller if the queue is full.
     fn push(&self, mut command: QueuedCommand<R>) -> Result<Option<QueuedCommand<R>>, Error> {
         let mut commands = self.commands.lock();
         if let Some(error) = &commands.closed {
@@ -150,14 +153,15 @@ impl<R> WriteQueue<R> {
         Ok(None)
     }
 
-    /// Waits until the queue has a command that the window admits.
+    /// Waits until admission control allows the first queued command to be sent.
     pub(crate) async fn any_admitted(&self) {
         while !self.commands.lock().admits_next() {
             self.arrived.notified().await;
         }
     }
 
-    /// Makes a batch of the oldest commands, if any still have callers and enough time, and the window admits them.
+    /// Builds the next batch from the oldest queued commands that admission control allows, skipping those that are
+    /// cancelled or can't finish before their deadline. Returns `None` if there are none.
     pub(crate) fn begin(&self, now: Instant, horizon: Option<LogIndex>) -> Option<OutgoingBatch> {
         let all = &mut *self.commands.lock();
         let window = all.window(now);
@@ -225,7 +229,8 @@ impl<R> WriteQueue<R> {
         self.arrived.notify_one();
     }
 
-    /// As [`withdraw`](Self::withdraw), after a leader's refusal.
+    /// As [`withdraw`](Self::withdraw), for a batch that the leader has refused. If `is_leader_full`, also pauses new
+    /// batches until `resume`.
     pub(crate) fn refused(&self, sequence: SessionSequenceNumber, is_leader_full: bool) {
         let mut commands = self.commands.lock();
         commands.is_leader_full = is_leader_full;
@@ -234,7 +239,7 @@ impl<R> WriteQueue<R> {
         self.withdraw(sequence);
     }
 
-    /// Ends the pause after a refusal.
+    /// Allows new batches again, after the leader has refused one for lack of space.
     pub(crate) fn resume(&self) {
         self.commands.lock().is_backing_off = false;
     }
@@ -243,12 +248,13 @@ impl<R> WriteQueue<R> {
         self.commands.lock().open.get(&sequence).is_some_and(OpenBatch::is_awaited)
     }
 
-    /// Frees the slot of a batch whose outcome this member won't learn.
+    /// Stops tracking a batch whose outcome this member won't learn.
     pub(crate) fn forget(&self, sequence: SessionSequenceNumber) {
         self.commands.lock().open.remove(&sequence);
     }
 
-    /// Passes the original commands of a batch that is about to be executed to `take`, with their indexes in the batch.
+    /// Passes the unencoded copies of the commands in `batch`, which is about to be executed, to `take`, with their
+    /// positions in the batch.
     pub(crate) fn take_originals(&self, batch: BatchId, mut take: impl FnMut(usize, OriginalCommand)) {
         let mut all = self.commands.lock();
         let mut first = 0;
@@ -259,7 +265,8 @@ impl<R> WriteQueue<R> {
         }
     }
 
-    /// Delivers the replies to an executed batch of this member, which an earlier process may have sent.
+    /// Delivers the replies of one of this member's batches to its callers, and requeues the batches that it has
+    /// overtaken. A batch from before a restart has no callers.
     pub(crate) fn executed(&self, batch: BatchId, replies: Vec<R>, now: Instant) {
         let mut commands = self.commands.lock();
         commands.newest = commands.newest.max(batch.sequence);
@@ -282,7 +289,8 @@ impl<R> WriteQueue<R> {
         }
     }
 
-    /// Records a call of the state machine, before its batches are [`executed`](Self::executed).
+    /// Records the duration and size of one apply call, for admission control. Call this before reporting its batches
+    /// as [`executed`](Self::executed).
     pub(crate) fn applied(&self, apply: ApplySample, now: Instant) {
         let mut commands = self.commands.lock();
         commands.admission.applied(apply, now);
@@ -311,8 +319,8 @@ impl<R> WriteQueue<R> {
         self.commands.lock().admission.backlog()
     }
 
-    /// Called when a snapshot has replaced the state. The snapshot doesn't show which of the batches up to `executed`
-    /// it contains.
+    /// Called when a snapshot has replaced the state. Batches with sequence numbers up to `executed` end with an
+    /// unknown outcome, since the snapshot doesn't show which of them were executed.
     pub(crate) fn skipped(&self, executed: SessionSequenceNumber) {
         let mut commands = self.commands.lock();
         commands.newest = commands.newest.max(executed);
@@ -353,7 +361,8 @@ impl<R> WriteQueue<R> {
         self.commands.lock().open.values().any(OpenBatch::is_awaited)
     }
 
-    /// This member has applied its own removal, after which none of its batches is executed.
+    /// Fails all queued, in-flight and future commands once this member has applied its own removal, after which none
+    /// of its batches is executed.
     pub(crate) fn removed(&self) {
         self.refuse(&removed());
         let open = core::mem::take(&mut self.commands.lock().open);
@@ -384,7 +393,8 @@ impl<R> WriteQueueState<R> {
         admits
     }
 
-    /// Whether the first call in the queue may join the open batches, and a new one that has `batch` so far.
+    /// Whether the cost limits per command kind allow the first queued call to be sent, in addition to the batches in
+    /// flight and the commands already in the new `batch`.
     fn admits_kinds_of_next(&self, batch: &CommandKindCounts, now: Instant) -> bool {
         let Some(next) = self.queue.front() else { return false };
         let time = self.kind_costs.time_allowed(next.deadline.saturating_duration_since(now), self.admission.members());
@@ -407,7 +417,8 @@ impl<R> WriteQueueState<R> {
         self.queued_max.is_some_and(|queued_max| self.queued.commands > queued_max)
     }
 
-    /// Removes commands from the front of the queue until one has a caller, and more than `time_needed` left.
+    /// Fails or drops the calls at the front of the queue, until the first one still has a waiting caller and more than
+    /// `time_needed` before its deadline.
     fn refuse_late(&mut self, window: &WriteAdmissionWindow, time_needed: Duration, now: Instant) {
         while let Some(mut late) =
             self.queue.pop_front_if(|next| now + time_needed >= next.deadline || !next.is_awaited())
@@ -416,8 +427,9 @@ impl<R> WriteQueueState<R> {
             if late.is_awaited() {
                 late.respond(Err(self.too_late(now)));
                 if self.is_overloaded(now) {
-                    // Limit the queue to half of the length that the late command found, which leaves a margin. But
-                    // allow at least two batches of commands, which fill the next batch even if some are late.
+                    // Limit the queue to half the length that it had when the late command arrived, which leaves a
+                    // margin. But allow at least two batches' worth, so that the next batch is full even if some
+                    // commands are late.
                     let queued_max = self.queued_max.unwrap_or(usize::MAX).min(late.behind / 2);
                     self.queued_max = Some(queued_max.max(2 * window.batch));
                 }
@@ -425,7 +437,7 @@ impl<R> WriteQueueState<R> {
         }
     }
 
-    /// Whether commands wait for other commands, rather than for a leader or a majority.
+    /// Whether commands are delayed by the load of other commands, rather than by a missing leader or majority.
     fn is_overloaded(&self, now: Instant) -> bool {
         !self.is_leader_full && (self.admission.is_backlogged() || self.is_saturated && self.admission.is_moving(now))
     }
@@ -491,7 +503,7 @@ impl<R> QueuedCommand<R> {
     }
 }
 
-/// The size limit of the write queue. Further callers wait.
+/// The maximum total size of the queued commands. Further callers wait for space.
 const QUEUED_BYTES_MAX: usize = 16 << 20;
 
 const LOG_FULL: &str = "the leader accepts no commands, because its log or that of a voter that it needs is full: look \

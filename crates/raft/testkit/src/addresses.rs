@@ -2,7 +2,7 @@
 
 use blockraft_raft::NodeId;
 
-/// An address that is never dialled: hooks and the in-process network find members by id.
+/// Returns a placeholder address for `node`. It is never dialled, since the test transports find members by id.
 pub(crate) fn placeholder(node: NodeId) -> String {
     format!("member-{node}.invalid:1")
 }

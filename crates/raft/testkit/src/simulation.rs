@@ -55,11 +55,12 @@ use crate::simulation::report::Report;
 ///
 /// # Limits
 ///
-/// A seed repeats commands and faults as long as the versions of the crates stay the same. It doesn't control the
-/// application's own randomness, such as the order of a `HashMap`: that failure may recur at another command, or only in
-/// some runs. All members share one machine and a moment of real time, so a use of the date or the environment goes
-/// unnoticed. Only [`with_database`](Self::with_database) checks what a database holds after a restart. A
-/// [local snapshot](App::local_snapshot) is restored only into the running copy that wrote it, never after a restart.
+/// A seed reproduces the same commands and faults as long as the versions of the crates stay the same. It doesn't
+/// control the application's own randomness, such as the order of a `HashMap`: that failure may recur at another
+/// command, or only in some runs. All members share one machine and a moment of real time, so a use of the date or the
+/// environment goes unnoticed. Only [`with_database`](Self::with_database) checks what a database holds after a
+/// restart. A [local snapshot](App::local_snapshot) is restored only into the running copy that wrote it, never after a
+/// restart.
 #[must_use]
 pub struct Simulation {
     model: Arc<AppUnderTest>,
@@ -67,9 +68,10 @@ pub struct Simulation {
 }
 
 impl Simulation {
-    /// `new_app` makes an empty application that shares nothing with the others, and `command` draws a command.
+    /// Creates a simulation. `new_app` must return an empty application that shares no state with other instances, and
+    /// `command` generates a random command.
     ///
-    /// A seed has a few hundred commands. Draw keys from a small set, so that commands affect the same keys.
+    /// Each seed runs a few hundred commands. Draw keys from a small set, so that commands affect the same keys.
     pub fn new<A: App<Reply: PartialEq + Debug> + PartialEq + Debug>(
         new_app: impl Fn() -> A + Send + Sync + 'static,
         command: impl Fn(&mut StdRng) -> A::Command + Send + Sync + 'static,

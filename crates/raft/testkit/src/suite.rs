@@ -12,12 +12,12 @@ use blockraft_transport::suite::Fixture;
 use crate::addresses::placeholder;
 use crate::suite::cluster::{TEST_TIMEOUT, TestCluster, until};
 
-/// Makes tests that run complete `RaftNode`s over a transport, in real time.
+/// Generates tests that run complete `RaftNode`s over a transport, in real time.
 ///
-/// The expression makes a [`Fixture`], as for `transport_suite!`. It is evaluated once per test, within a tokio
-/// runtime. The tests cover bootstrap, a leader that is cut off in one or both directions, a restart at a new address,
-/// the largest command, and a snapshot for a new member. Links are cut above the transport, whose connections stay
-/// open.
+/// The argument is an expression that creates a [`Fixture`], as for `transport_suite!`. It is evaluated once per test,
+/// within a tokio runtime. The tests cover bootstrap, a leader that is cut off in one or both directions, a restart at
+/// a new address, the largest command, and a snapshot for a new member. Links are cut above the transport, whose
+/// connections stay open.
 ///
 /// ```
 /// # use std::{sync::Arc, time::Duration};
@@ -72,10 +72,11 @@ pub fn block_on(check: impl Future<Output = ()>) {
 
 /// Three members form a group and commit the largest command through a follower.
 pub async fn a_group_forms_and_carries_the_largest_command(fixture: Arc<dyn Fixture>) {
-    // All members share one thread, which copies and hashes the command in an unoptimised build.
+    // Use a long election timeout: all members share one thread, which is slow to copy and hash the command in an
+    // unoptimised build.
     let mut cluster = TestCluster::form(fixture, 3, config(Duration::from_secs(1))).await;
     let [_, follower, _] = cluster.leader_first().await;
-    // The length of the text takes four bytes.
+    // Subtract the four bytes that encode the string's length.
     cluster.write(follower, COMMAND_BYTES_MAX - 4).await;
     cluster.finish().await;
 }
@@ -105,7 +106,8 @@ async fn replace_leader(fixture: Arc<dyn Fixture>, links: fn(NodeId, NodeId) -> 
 /// A member reconnects after a restart, and receives the commands that it missed.
 pub async fn a_restarted_member_catches_up(fixture: Arc<dyn Fixture>) {
     let mut cluster = TestCluster::form(fixture, 3, config(ELECTION)).await;
-    // A transport may treat the lower and the higher id of a pair differently.
+    // Restart both the lowest and the highest id, since a transport may treat the two ends of a connection differently
+    // by id.
     for id in [NodeId(1), NodeId(3)] {
         cluster.stop(id).await;
         cluster.write(NodeId(2), 10).await;

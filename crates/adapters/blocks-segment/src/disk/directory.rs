@@ -1,4 +1,4 @@
-//! A real directory.
+//! The `Disk` implementation for a real file system directory.
 
 use core::ops::Range;
 use std::fs::{self, File, OpenOptions, TryLockError};
@@ -29,8 +29,9 @@ pub struct DirectoryDisk {
 
 impl Drop for DirectoryDisk {
     fn drop(&mut self) {
-        // Closing the file isn't enough: a child process that is just being started holds a copy of the descriptor, and
-        // therefore the lock, until its `exec`. If unlocking fails, closing still releases the lock, perhaps later.
+        // Unlock explicitly. Closing the file isn't enough: a newly forked child process holds a copy of the
+        // descriptor, and therefore the lock, until it calls `exec`. If unlocking fails, closing still releases the
+        // lock eventually.
         let _ = self.lock.unlock();
     }
 }
@@ -52,7 +53,7 @@ impl DirectoryDisk {
         })?;
         #[cfg(unix)]
         let directory = File::open(&path)?;
-        // The directory itself must survive a power cut, or its segments are lost.
+        // Sync the parent: if a power cut lost the newly created directory, all its segments would be lost too.
         sync_parent(&path)?;
         Ok(Self {
             _data: DataPathGuard::mark(&path)?,
@@ -92,7 +93,7 @@ impl Disk for DirectoryDisk {
     }
 
     fn sync_directory(&self) -> io::Result<()> {
-        // The open descriptor also works when the process can't open another file.
+        // Sync through the descriptor that is kept open, so that this works even at the process's open file limit.
         #[cfg(unix)]
         return self.directory.sync_all();
         #[cfg(windows)]
@@ -193,7 +194,7 @@ impl DiskFile for DirectoryDiskFile {
     }
 }
 
-/// Repeats `write`, which may stop at any byte, until all parts are written. Returns the end offset.
+/// Calls `write` until all `parts` are written, continuing after short writes. Returns the end offset.
 fn write_all(
     parts: &[&[u8]],
     mut offset: u64,
@@ -212,7 +213,8 @@ fn write_all(
     Ok(offset)
 }
 
-/// `pwritev` passes on only as many parts as the system accepts in one call.
+/// Performs one vectored write, and returns the number of bytes written. The write may be short, since `pwritev`
+/// submits only as many slices as the system accepts in one call.
 #[cfg(unix)]
 fn write_some(file: &File, slices: &[IoSlice<'_>], offset: u64) -> io::Result<usize> {
     Ok(retry_on_intr(|| pwritev(file, slices, offset))?)
@@ -228,16 +230,17 @@ fn reserve(file: &File, offset: u64, length: u64) -> io::Result<()> {
     Ok(rustix::fs::fallocate(file, rustix::fs::FallocateFlags::KEEP_SIZE, offset, length)?)
 }
 
-/// Other systems can't reserve space without changing the file's length.
+/// Always fails: only Linux and Android can preallocate space without changing the file's length.
 #[cfg(not(any(target_os = "linux", target_os = "android")))]
 fn reserve(_file: &File, _offset: u64, _length: u64) -> io::Result<()> {
     Err(io::ErrorKind::Unsupported.into())
 }
 
-/// Starts the writeback of dirty pages, and drops clean pages from the cache. The next sync reports a failed write.
+/// Starts the writeback of dirty pages in the range `bytes`, and drops clean pages from the page cache. If the
+/// writeback fails, the next sync reports it.
 #[cfg(any(target_os = "linux", target_os = "android"))]
 fn write_out_or_evict(file: &File, bytes: Range<u64>) {
-    // Without a length, the advice would cover the rest of the file.
+    // Skip an empty range: `fadvise` would take a length of zero to mean the rest of the file.
     if let Some(length) = core::num::NonZero::new(bytes.end - bytes.start) {
         let _only_advice = rustix::fs::fadvise(file, bytes.start, Some(length), rustix::fs::Advice::DontNeed);
     }

@@ -17,9 +17,9 @@ use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
 use super::traits::{Disk, DiskFile};
 
-/// A directory in memory.
+/// An in-memory `Disk` that can simulate power cuts and I/O errors.
 ///
-/// A clone is the same directory.
+/// Clones share the same files.
 #[derive(Clone, Debug)]
 pub struct MemoryDisk {
     state: Arc<Mutex<MemoryDiskState>>,
@@ -32,10 +32,10 @@ impl RefUnwindSafe for MemoryDisk {}
 /// Whether syncs make data durable.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum SyncBehavior {
-    /// Syncs work.
+    /// Syncs make data durable, as on a real disk.
     #[default]
     Honest,
-    /// Syncs succeed without effect: the negative control of every power-cut test.
+    /// Syncs report success but make nothing durable. Power-cut tests use this to prove that they detect lost data.
     Swallowed,
 }
 
@@ -63,7 +63,7 @@ struct MemoryDiskState {
     preferred_page_bytes: Option<NonZeroU32>,
 }
 
-/// A byte whose next `reads` reads fail.
+/// A simulated bad sector: the next `reads` reads that include the byte at `offset` fail.
 #[derive(Debug)]
 struct BadSector {
     file: FileId,
@@ -76,17 +76,17 @@ struct BadSector {
 pub struct DiskCounters {
     /// Bytes written to files.
     pub bytes_written: u64,
-    /// Syncs of files.
+    /// The number of file syncs.
     pub syncs: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum SimulatedPowerState {
     On,
-    /// The power goes off in the middle of the step with the given number.
+    /// The power will go off in the middle of the mutating disk operation with this sequence number.
     OffAt(u64),
     Off,
-    /// The step with the given number fails, and the power stays on.
+    /// The mutating disk operation with this sequence number will fail, but the power stays on.
     FailsAt(u64),
 }
 
@@ -143,7 +143,7 @@ impl MemoryDisk {
         self.state.lock().capacity_bytes = capacity_bytes;
     }
 
-    /// Limits the total size of all files, without changing the reported free space.
+    /// Simulates a disk quota: limits the total size of all files, without changing the reported free space.
     #[cfg(test)]
     pub(crate) fn set_quota_bytes(&self, quota_bytes: u64) {
         self.state.lock().quota_bytes = quota_bytes;
@@ -173,25 +173,25 @@ impl MemoryDisk {
         self.state.lock().steps
     }
 
-    /// The counters so far.
+    /// Returns the number of bytes written and of file syncs so far.
     #[must_use]
     pub fn counters(&self) -> DiskCounters {
         self.state.lock().counters
     }
 
-    /// The bytes that reads have asked for since the last call.
+    /// Returns the number of bytes requested by reads, and resets that counter.
     #[cfg(test)]
     pub(crate) fn take_bytes_read(&self) -> usize {
         std::mem::take(&mut self.state.lock().bytes_read)
     }
 
-    /// The most space that all files together have asked for so far.
+    /// The highest total size that the files have reached, or tried to reach, so far.
     #[cfg(test)]
     pub(crate) fn peak_bytes(&self) -> u64 {
         self.state.lock().peak_bytes
     }
 
-    /// Lets `steps` more steps succeed, and cuts the power in the middle of the next one.
+    /// Lets `steps` more mutating disk operations succeed, and cuts the power in the middle of the next one.
     ///
     /// From then on every call fails.
     pub fn cut_power_after(&self, steps: u64) {
@@ -199,7 +199,7 @@ impl MemoryDisk {
         state.power = SimulatedPowerState::OffAt(state.steps + steps);
     }
 
-    /// Lets `steps` more steps succeed, and makes the next one fail, perhaps half done.
+    /// Lets `steps` more mutating disk operations succeed, and makes the next one fail, perhaps half done.
     ///
     /// After a failed sync of a file, the unsynced data can still be read, but is never written, as on Linux.
     pub fn fail_after(&self, steps: u64) {
@@ -214,7 +214,8 @@ impl MemoryDisk {
         self.state.lock().power_cycle();
     }
 
-    /// Flips one bit of a file, as a bad disk would, and returns whether the file has the byte.
+    /// Flips one bit of a file, as a bad disk would. Returns false if the file doesn't exist or `offset` is past its
+    /// end.
     pub fn flip_bit(&self, name: &str, offset: u64, bit: u8) -> bool {
         let mut state = self.state.lock();
         let Some(file) = state.names.get(name).copied() else { return false };
@@ -228,7 +229,8 @@ impl MemoryDisk {
         true
     }
 
-    /// Lets the next `reads` reads of a byte of a file fail, as a bad sector does, and returns whether the file exists.
+    /// Simulates a bad sector: the next `reads` reads that include the byte at `offset` fail. Returns whether the file
+    /// exists.
     pub fn fail_reads(&self, name: &str, offset: u64, reads: u64) -> bool {
         let mut state = self.state.lock();
         let Some(file) = state.names.get(name).copied() else { return false };
@@ -261,7 +263,7 @@ impl MemoryDiskState {
         if self.power == SimulatedPowerState::Off { Err(io::Error::other("the power is off")) } else { Ok(()) }
     }
 
-    /// Counts a step and decides whether it succeeds.
+    /// Counts one mutating disk operation, and decides whether it succeeds or hits an injected failure.
     fn step(&mut self) -> io::Result<DiskOperationOutcome> {
         self.powered()?;
         let number = self.steps;
@@ -321,7 +323,7 @@ impl MemoryDiskState {
                 continue;
             }
             self.tear(&mut file);
-            // Handles from before the power cut become invalid.
+            // Give the file a new ID, so that handles opened before the power cut become invalid.
             let renewed = self.new_file(file);
             for names in [&mut self.names, &mut self.durable_names] {
                 names.values_mut().filter(|named| **named == id).for_each(|named| *named = renewed);
@@ -330,7 +332,7 @@ impl MemoryDiskState {
         self.power = SimulatedPowerState::On;
     }
 
-    /// Leaves the old or the new state of each unsynced sector, and of the length.
+    /// Applies a power cut to `file`: randomly keeps or loses each unsynced sector and any unsynced change of length.
     fn tear(&mut self, file: &mut FileState) {
         let old = file.durable.len();
         let new = file.current.len();
@@ -351,7 +353,7 @@ impl MemoryDiskState {
 
 enum DiskOperationOutcome {
     GoesThrough,
-    /// The step may do a part of its work, and then fails.
+    /// The disk operation fails, possibly after doing part of its work.
     Breaks,
 }
 
@@ -550,7 +552,8 @@ impl DiskFile for MemoryFile {
         let file = state.file(self.file)?;
         file.current.truncate(length as usize);
         file.allocated = 0;
-        // Sectors that are written again later start from zeroes, not from the old data.
+        // Mark the truncated sectors as dirty, so that they hold zeroes instead of their old data if the file grows
+        // again.
         file.dirty_sectors.extend(length as usize / SECTOR_BYTES..file.durable.len().div_ceil(SECTOR_BYTES));
         Ok(())
     }
@@ -562,7 +565,7 @@ impl DiskFile for MemoryFile {
     }
 }
 
-/// Copies one sector. Where only `to` has bytes, they become zero.
+/// Copies one sector from `from` to `to`. Bytes of the sector past the end of `from` are set to zero.
 fn copy_sector(from: &[u8], to: &mut [u8], sector: usize) {
     let start = sector * SECTOR_BYTES;
     let Some(to) = to.get_mut(start..).map(|rest| rest.split_at_mut(rest.len().min(SECTOR_BYTES)).0) else { return };

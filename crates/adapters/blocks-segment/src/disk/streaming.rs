@@ -7,10 +7,10 @@ use core::ops::Range;
 use core::time::Duration;
 use std::time::Instant;
 
-/// The latest writes to a file, which grows at its end.
+/// Tracks the most recent run of consecutive appends to a file, to detect streaming writes.
 #[derive(Debug, Default)]
 pub(super) struct WritebackWindow {
-    /// The written bytes, and the time of the first write.
+    /// The byte range that the current run of appends covers, and the time at which the run started.
     window: Option<(Range<u64>, Instant)>,
 }
 
@@ -25,11 +25,11 @@ impl WritebackWindow {
         }
     }
 
-    /// Records a sync, and returns the bytes to drop from the cache.
+    /// Records a sync. If the recent writes were streaming, returns the byte range to drop from the page cache.
     pub(super) fn synced(&mut self) -> Option<Range<u64>> {
         let (window, _) = self.window.take_if(|(window, _)| is_stream(window))?;
-        // The kernel drops only whole folios, so the previous call left the folio at the window's start. The last byte is
-        // left out, or the next write would have to read its page from the disk again.
+        // Round the start down: the kernel drops only whole folios, so the previous eviction skipped the folio in which
+        // this range starts. Exclude the last byte, or the next append would have to read its page back from the disk.
         Some(window.start - window.start % FOLIO_BYTES_MAX..window.end - 1)
     }
 }
@@ -42,7 +42,7 @@ const fn is_stream(window: &Range<u64>) -> bool {
 const WINDOW_BYTES_MIN: u64 = 4 << 20;
 const WINDOW_TIME_MAX: Duration = Duration::from_millis(500);
 
-/// The largest unit of the page cache on systems with pages of 4 KiB.
+/// The maximum size of a folio (the page cache's unit of allocation) on systems with 4 KiB pages.
 const FOLIO_BYTES_MAX: u64 = 2 << 20;
 
 #[cfg(test)]
@@ -51,7 +51,8 @@ mod tests {
 
     const MIB: u64 = 1 << 20;
 
-    /// The dropped ranges of ten synced writes of 1 MiB, from offset 100 on.
+    /// Simulates ten synced writes of 1 MiB, `interval` apart and starting at offset 100, and returns the ranges
+    /// dropped from the page cache.
     fn dropped(interval: Duration) -> Vec<Range<u64>> {
         let mut streaming = WritebackWindow::default();
         let start = Instant::now();

@@ -1,4 +1,4 @@
-//! The traits of a directory and its files.
+//! The `Disk` and `DiskFile` traits, through which the store does all I/O on its segment files.
 
 use std::fmt;
 use std::io;
@@ -16,8 +16,8 @@ pub trait Disk: Send + Sync + fmt::Debug + 'static {
     ///
     /// # Errors
     ///
-    /// The system's error. `EMFILE` and `ENFILE` are no failure of the disk: no file was created, and the store tries
-    /// again.
+    /// The system's error. `EMFILE` and `ENFILE` (too many open files) aren't treated as disk failures: no file was
+    /// created, and the store tries again.
     fn create(&self, name: &str) -> io::Result<Arc<dyn DiskFile>>;
 
     /// Opens a file for reading and writing.
@@ -104,9 +104,9 @@ pub trait DiskFile: Send + Sync + fmt::Debug {
         write_each(self, parts, offset)
     }
 
-    /// The size of a page, a power of two, while writes of whole pages are cheaper than other writes.
+    /// Returns the page size (a power of two) if writing whole pages is currently cheaper than writing partial ones.
     ///
-    /// The store then pads long batches to the end of a page. The default is `None`.
+    /// The store then pads large group commits to a page boundary. The default is `None`.
     fn preferred_page_bytes(&self) -> Option<NonZeroU32> {
         None
     }

@@ -4,7 +4,7 @@ use super::fields::FieldReader;
 use super::record::RecordKind;
 use super::segment::{RecordMagic, VERSION};
 
-/// The table's entry for a record.
+/// One entry in a segment's footer table, which describes one record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FooterEntry {
     /// The record's kind and multihash.
@@ -15,16 +15,16 @@ pub struct FooterEntry {
     pub length: u32,
 }
 
-/// The last bytes of a sealed segment: where the table is.
+/// The fixed-size end of a sealed segment, which gives the location and checksum of the footer table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SegmentTrailer {
-    /// The offset of the table, where the records end.
+    /// The file offset of the footer table, which directly follows the last record.
     pub table_from: u64,
-    /// How long the table is, in bytes.
+    /// The length of the footer table in bytes.
     pub table_bytes: u64,
-    /// CRC32C of the table.
+    /// The CRC32C of the footer table.
     pub table_crc: u32,
-    /// The segment's record magic.
+    /// The random magic bytes with which each of the segment's records starts.
     pub mark: RecordMagic,
 }
 
@@ -71,7 +71,7 @@ impl FooterBuilder {
     }
 }
 
-/// Reads a table; `None` if damaged.
+/// Decodes a footer table. Returns `None` if it is damaged.
 #[must_use]
 pub fn decode(table: &[u8], trailer: &SegmentTrailer) -> Option<Vec<FooterEntry>> {
     (table.len() as u64 == trailer.table_bytes && crc32c::crc32c(table) == trailer.table_crc).then_some(())?;
@@ -122,7 +122,7 @@ impl SegmentTrailer {
     }
 }
 
-/// How long a trailer is.
+/// The size of a segment trailer in bytes.
 pub const TRAILER_BYTES: usize = 64;
 
 const MAGIC: [u8; 8] = *b"blkrFOOT";

@@ -1,4 +1,4 @@
-//! A record: a block, a tombstone, or a void without content.
+//! The encoding of a segment's records. A record is a block, a tombstone, or a void (a filler without content).
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::multihash::MULTIHASH_BYTES_MAX;
@@ -14,7 +14,7 @@ pub struct RecordHeader {
     pub kind: RecordKind,
     /// How many bytes of body follow; 0 for tombstones.
     pub length: u32,
-    /// CRC32C of the body; 0 for voids, whose body has no meaning.
+    /// The CRC32C of the body; 0 for filler (`Void`) records, whose body is ignored.
     pub body_crc: u32,
     /// Everything before this offset was known to be synced when the record was written. Recovery uses the largest such
     /// offset in an intact header to distinguish damage from a torn tail.
@@ -28,12 +28,12 @@ pub enum RecordKind {
     Block(Multihash),
     /// The deletion of a block: earlier records of the block are dead.
     Tombstone(Multihash),
-    /// A filler up to the end of a page, or over unacknowledged writes that a crash tore.
+    /// A filler without content. It pads to a page boundary, or covers unacknowledged writes that were torn by a crash.
     Void,
 }
 
 impl RecordKind {
-    /// The multihash of the block; voids have none.
+    /// The multihash of the stored or deleted block; `None` for a filler (`Void`) record.
     #[must_use]
     pub const fn multihash(&self) -> Option<&Multihash> {
         match self {
@@ -77,7 +77,8 @@ impl RecordKind {
 }
 
 impl RecordHeader {
-    /// A void record that covers `bytes` (a multiple of 8, at least [`FIXED_BYTES`]).
+    /// Creates the header of a filler (`Void`) record with a total size of `bytes` (a multiple of 8, at least
+    /// [`FIXED_BYTES`]).
     #[must_use]
     pub fn void(bytes: u64, synced: u64) -> Self {
         let length = u32::try_from(bytes.saturating_sub(FIXED_BYTES as u64)).unwrap_or(u32::MAX);
@@ -131,7 +132,8 @@ pub const fn aligned(offset: u64) -> u64 {
     offset.next_multiple_of(ALIGNMENT)
 }
 
-/// The checksum covers the offset too, so that a record written at the wrong offset is rejected.
+/// Computes a record header's checksum. It also covers the record's `offset`, so that a record written at the wrong
+/// offset is rejected.
 fn header_crc(offset: u64, covered: &[u8]) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c(&offset.to_le_bytes()), covered)
 }
@@ -142,7 +144,7 @@ pub const ALIGNMENT: u64 = 8;
 /// The length of a header's fixed part; the multihash follows.
 pub const FIXED_BYTES: usize = 32;
 
-/// The longest header.
+/// The maximum size of a record header in bytes.
 pub const HEADER_BYTES_MAX: usize = (FIXED_BYTES + MULTIHASH_BYTES_MAX).next_multiple_of(8);
 
 /// The offset in the header at which the checksummed bytes start, after the record magic and the checksum itself.

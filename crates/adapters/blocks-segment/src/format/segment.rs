@@ -6,7 +6,7 @@ use super::fields::FieldReader;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct RecordMagic(pub [u8; 8]);
 
-/// The header of a segment file, which is written twice.
+/// The header of a segment file. The file stores two copies of it, in case one is damaged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SegmentHeader {
     /// Segments are numbered from 1 in the order of their creation, never reused.
@@ -22,7 +22,7 @@ pub enum DecodedSegmentHeader {
     Current(SegmentHeader),
     /// An intact header of a version we don't know.
     Newer {
-        /// The version.
+        /// The format version found in the header.
         version: u16,
     },
     /// Neither copy of the header is intact.
@@ -30,7 +30,7 @@ pub enum DecodedSegmentHeader {
 }
 
 impl SegmentHeader {
-    /// The first [`RECORDS_FROM`] bytes of the file.
+    /// Encodes both copies of the header as the first [`RECORDS_FROM`] bytes of the file.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let mut copy = Vec::with_capacity(COPY_BYTES);
@@ -74,7 +74,7 @@ fn decode_copy(bytes: &[u8]) -> Option<DecodedSegmentHeader> {
 /// Where the records of a segment begin.
 pub const RECORDS_FROM: u64 = 4_096;
 
-/// The version that the store writes, and the only readable one.
+/// The segment format version that the store writes, and the only one that it can read.
 pub const VERSION: u16 = 1;
 
 const MAGIC: [u8; 8] = *b"blkrSEGM";

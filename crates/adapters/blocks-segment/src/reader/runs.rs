@@ -8,8 +8,8 @@ use crate::index::BlockLocation;
 use crate::reader::{SegmentReader, index_failed};
 
 impl SegmentReader {
-    /// As [`get`](Self::get) for each block, with one index lookup, and one read per run of adjacent records.
-    /// The blocks are hashed together, in the processor's vector lanes.
+    /// As [`get`](Self::get) for each block, with one index lookup, and one read per run of adjacent records. The
+    /// blocks are hashed together, using SIMD.
     pub(crate) fn get_many(&self, multihashes: &[Multihash]) -> Result<Vec<Lookup>, ReadError> {
         if multihashes.len() < TOGETHER_MIN {
             return multihashes.iter().map(|multihash| self.get(multihash)).collect();
@@ -30,14 +30,16 @@ impl SegmentReader {
                     self.forget_damage(wanted.multihash, &wanted.at);
                     Lookup::Present(block)
                 }
-                // The copy is damaged, or compaction has moved it.
+                // The record is damaged, or compaction has moved it. Fall back to `get`, which distinguishes the two
+                // cases.
                 None => self.get(wanted.multihash)?,
             };
         }
         Ok(lookups)
     }
 
-    /// Appends the unverified bytes of each block to `bodies`; `None` if they can't be read.
+    /// Reads a run of adjacent records, and appends each block's unverified bytes to `bodies`, or `None` if they can't
+    /// be read.
     fn read_run(&self, run: &[PendingRead<'_>], bodies: &mut Vec<Option<Bytes>>) -> Result<(), ReadError> {
         let shared = match run {
             [first, .., last] => {
@@ -48,7 +50,7 @@ impl SegmentReader {
         };
         for wanted in run {
             let body = match &shared {
-                // Copied, so that one block doesn't keep the whole run in memory.
+                // Copy the block out of the shared buffer, so that one block doesn't keep the whole buffer in memory.
                 Some((from, bytes)) => {
                     bytes.get((wanted.body() - from) as usize..(wanted.end() - from) as usize).map(<[u8]>::to_vec)
                 }
@@ -81,7 +83,8 @@ impl PendingRead<'_> {
     }
 }
 
-/// Fewer blocks than this are read one by one, which avoids creating a view of the index.
+/// The minimum number of blocks for a batched read. Fewer blocks are read one by one, which avoids the cost of creating
+/// a read view of the index.
 const TOGETHER_MIN: usize = 4;
 
 /// Two records share a read if they span at most this many bytes. Copying more would cost more than a second call.

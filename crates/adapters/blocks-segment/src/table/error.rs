@@ -1,10 +1,10 @@
-//! The errors of a table as I/O errors.
+//! Converts the errors of the index's key-value table to I/O errors.
 
 use std::io;
 
 use blockraft_table::table::Cause;
 
-/// Converts a table's error to the error type of this crate.
+/// Converts the cause of a table error to an `io::Error`.
 pub(crate) fn io_error(cause: Cause) -> io::Error {
     match cause.downcast::<io::Error>() {
         Ok(error) => *error,

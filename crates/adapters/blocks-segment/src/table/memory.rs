@@ -24,7 +24,7 @@ impl MemoryTable {
         self.table.unflushed()
     }
 
-    /// Loses unflushed batches, as a crash would, except for the first `kept` since the last flush.
+    /// Simulates a crash: keeps the first `kept` batches written since the last flush, and discards the later ones.
     pub fn power_cycle(&self, kept: usize) {
         self.table.cut_power(kept);
     }

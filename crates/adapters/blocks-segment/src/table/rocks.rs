@@ -14,7 +14,7 @@ use tracing::warn;
 
 use crate::table::error::io_error;
 
-/// A separate RocksDB database.
+/// The block index's key-value table, stored in a RocksDB database of its own.
 pub struct RocksTable {
     table: HealthTrackingTable<BufferedTable>,
 }
@@ -34,8 +34,8 @@ impl RocksTable {
 
     /// As [`open`](Self::open), but with the given number of files kept open instead of up to 256.
     ///
-    /// RocksDB raises smaller numbers to 20. If the database has more files, of 64 MiB each, look-ups open files again
-    /// and again.
+    /// RocksDB raises the limit to at least 20. If the database has more files (of 64 MiB each) than the limit, lookups
+    /// repeatedly reopen them.
     ///
     /// # Errors
     ///
@@ -46,7 +46,8 @@ impl RocksTable {
 
     /// As [`open_bounded`](Self::open_bounded), and reports damage to `health`.
     pub(crate) fn open_watched(health: Arc<DatabaseHealth>, limits: Options) -> io::Result<Self> {
-        // Puts are refused while the disk is full, and are accepted again when it has free space.
+        // Let RocksDB resume after a background error. The store must survive a full disk, and accept puts again once
+        // there is free space.
         let options = Options { background_errors: BackgroundErrorPolicy::Resumed, ..limits };
         let open = || {
             OrderedTable::open(health.path(), &options, MissingDatabasePolicy::Made)

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use crate::segments::Segments;
 
-/// When the first bulk delete and the latest write since then ended.
+/// While compaction is delayed: the time of the bulk delete that started the delay, and the time of the latest write.
 #[derive(Debug, Default)]
 pub(super) struct CompactionDelay(Option<(Instant, Instant)>);
 
@@ -20,13 +20,14 @@ impl CompactionDelay {
         }
     }
 
-    /// Notes that no compaction is due. Only after this call can a new delay start, so that endless deletes can't
-    /// starve compaction.
+    /// Resets the delay when there is nothing left to compact. A new delay can start only after this call, so that
+    /// continuous deletes can't starve compaction.
     pub(super) const fn caught_up(&mut self) {
         self.0 = None;
     }
 
-    /// How much longer compaction waits. It never waits in a store that could run out of space.
+    /// Returns how much longer compaction should be delayed. Zero if the store has a size limit or the disk is short of
+    /// free space.
     pub(super) fn left(&self, now: Instant, segments: &Segments) -> Duration {
         let Some((first, latest)) = self.0 else { return Duration::ZERO };
         let left = (first + DELAY_MAX).min(latest + QUIET).saturating_duration_since(now);
@@ -39,10 +40,10 @@ impl CompactionDelay {
 }
 
 const BULK_DELETES_MIN: usize = 64;
-/// Compaction begins after this time without writes, and at the latest after [`DELAY_MAX`].
+/// A delayed compaction starts once there have been no writes for this long, or after [`DELAY_MAX`] at the latest.
 const QUIET: Duration = Duration::from_secs(1);
 const DELAY_MAX: Duration = Duration::from_secs(30);
-/// The free space beyond the reserve that a delay requires.
+/// Compaction is delayed only if the disk has at least this many free bytes beyond the store's reserve.
 const SPARE_BYTES_MIN: u64 = 2 << 30;
 
 #[cfg(test)]

@@ -1,7 +1,8 @@
 //! Kubo's lock on Unix.
 //!
-//! Kubo takes an exclusive POSIX lock on `repo.lock`, and deletes the file when it exits. A shared lock keeps it out, and still
-//! allows other stores in the same repository. The file is never deleted here: Kubo accepts one that nobody has locked.
+//! Kubo takes an exclusive POSIX lock on `repo.lock`, and deletes the file when it exits. Our shared lock keeps Kubo
+//! from starting, and still allows other stores in the same repository. The file is never deleted here: Kubo accepts
+//! one that nobody has locked.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, Metadata, Permissions};
@@ -15,12 +16,13 @@ use rustix::io::Errno;
 
 use crate::access::AccessMode;
 
-/// One share of this process's lock on a `repo.lock`.
+/// A reference-counted handle to this process's lock on a Kubo repository's `repo.lock`.
 #[derive(Debug)]
 pub(crate) struct RepoLock(FileId);
 
 impl RepoLock {
-    /// `None` if `repository` has no lock file that this process can open or create, or its file system has no locks.
+    /// Locks `repo.lock` in `repository`. Returns `None` if this process can neither open nor create that file, or if
+    /// the file system doesn't support locks.
     pub(crate) fn acquire(repository: &Path, access: AccessMode) -> io::Result<Option<Self>> {
         let path = repository.join("repo.lock");
         let current_id = || fs::metadata(&path).ok().as_ref().map(file_id);
@@ -36,10 +38,12 @@ impl RepoLock {
             match fcntl_lock(&file, FlockOperation::NonBlockingLockShared) {
                 Ok(()) => {}
                 Err(Errno::AGAIN | Errno::ACCESS) => break,
-                // Kubo can't take its lock either, and so doesn't start.
+                // Locking doesn't work on this file system. Continue without the lock: Kubo can't take it either, and
+                // so won't start.
                 Err(_) => return Ok(None),
             }
-            // A Kubo that was exiting may have deleted the file since it was opened.
+            // Check that the locked file is still the one at `path`, and retry otherwise: an exiting Kubo may have
+            // deleted it after we opened it.
             let id = file_id(&file.metadata()?);
             if current_id() == Some(id) {
                 held.insert(id, SharedLock { _file: file, shares: 1 });
@@ -69,7 +73,8 @@ fn open(repository: &Path, path: &Path, access: AccessMode) -> io::Result<Option
     let is_kubo_repository = || repository.join("datastore_spec").try_exists().unwrap_or(false);
     let file = match open(OFlags::empty()) {
         Err(Errno::NOENT) if access == AccessMode::ReadWrite && is_kubo_repository() => {
-            // `EXCL` follows no symbolic link, so only a file that is really new changes its owner.
+            // Create the file with `EXCL`, which doesn't follow symbolic links, so that `hand_over` only ever changes
+            // the owner of a newly created file.
             let created = open(OFlags::CREATE | OFlags::EXCL).inspect(|file| hand_over(file, repository));
             created.or_else(|error| if error == Errno::EXIST { open(OFlags::empty()) } else { Err(error) })
         }
@@ -77,7 +82,8 @@ fn open(repository: &Path, path: &Path, access: AccessMode) -> io::Result<Option
     };
     match file {
         Ok(file) => Ok(Some(file)),
-        // A store must open without access to its parent, and on a full volume so that blocks can be deleted.
+        // Continue without the lock. The store must open even without access to its parent directory, and on a full
+        // volume so that blocks can be deleted.
         Err(Errno::NOENT | Errno::ACCESS | Errno::PERM | Errno::ROFS | Errno::NOSPC | Errno::DQUOT) => Ok(None),
         Err(error) => Err(io::Error::new(error.kind(), format!("{}: {error}", path.display()))),
     }
@@ -104,7 +110,8 @@ struct SharedLock {
     shares: usize,
 }
 
-/// A process loses its POSIX lock when it closes any descriptor of the file, so all stores share one.
+/// The `repo.lock` files that this process has locked. All stores share one descriptor per file, because a process
+/// loses its POSIX lock when it closes any descriptor of that file.
 static HELD: Mutex<BTreeMap<FileId, SharedLock>> = Mutex::new(BTreeMap::new());
 
 const ATTEMPTS: usize = 3;

@@ -1,6 +1,7 @@
-//! Kubo's lock on Windows, where it opens `repo.lock` without sharing, to be deleted on close.
+//! Kubo's repository lock on Windows, where Kubo opens `repo.lock` exclusively and with delete-on-close.
 //!
-//! A handle that doesn't allow deletion keeps it out, and still allows other stores in the same repository.
+//! Our open handle doesn't allow deletion, so it keeps Kubo from starting, and still allows other stores in the same
+//! repository.
 
 use std::fs::File;
 use std::io::{self, ErrorKind};
@@ -15,7 +16,7 @@ pub(crate) struct RepoLock {
 }
 
 impl RepoLock {
-    /// `None` if `repository` has no lock file that this process can open or create.
+    /// Locks `repo.lock` in `repository`. Returns `None` if this process can neither open nor create that file.
     pub(crate) fn acquire(repository: &Path, access: AccessMode) -> io::Result<Option<Self>> {
         let creates =
             access == AccessMode::ReadWrite && repository.join("datastore_spec").try_exists().unwrap_or(false);
@@ -25,7 +26,8 @@ impl RepoLock {
             Err(error) if error.raw_os_error() == Some(ERROR_SHARING_VIOLATION) => {
                 Err(io::Error::new(ErrorKind::ResourceBusy, "Kubo holds `repo.lock`: stop its daemon first"))
             }
-            // A store must open without access to its parent, and on a full volume so that blocks can be deleted.
+            // On other errors, continue without the lock. The store must open even without access to its parent
+            // directory, and on a full volume so that blocks can be deleted.
             file => Ok(file.ok().map(|file| Self { _file: file })),
         }
     }

@@ -1,4 +1,5 @@
-//! Calls relative to the descriptor of the directory, which also holds the lock.
+//! The store's root directory on Unix. File operations are relative to its open descriptor, which also holds the
+//! store's lock.
 
 use std::fs::{File, TryLockError};
 use std::io;
@@ -15,7 +16,7 @@ use crate::access::AccessMode;
 pub(crate) struct RootDirectory(pub(crate) File);
 
 impl RootDirectory {
-    /// Unix locks the directory itself.
+    /// No lock file is needed on Unix, where the directory itself is locked.
     pub(crate) const LOCK_FILE: Option<&str> = None;
 
     pub(crate) fn lock(path: &Path, _: AccessMode) -> Result<Self, TryLockError> {
@@ -24,14 +25,15 @@ impl RootDirectory {
         Ok(Self(directory))
     }
 
-    /// `None` if the path isn't a regular file.
+    /// Returns the length of the file at `path`, or `None` if it isn't a regular file.
     pub(crate) fn length(&self, path: &str) -> io::Result<Option<u64>> {
         let stat = statat(&self.0, path, AtFlags::empty())?;
         Ok((FileType::from_raw_mode(stat.st_mode) == FileType::RegularFile).then_some(stat.st_size.unsigned_abs()))
     }
 
     pub(crate) fn open_to_read(&self, path: &str) -> io::Result<File> {
-        // Only a file's owner may skip the update of its access time.
+        // Try to open the file without updating its access time. Only the file's owner may do that, so fall back to a
+        // plain open on `EPERM`.
         let file = self.open(path, OFlags::RDONLY | NO_ACCESS_TIME);
         Ok(file.or_else(|error| if error == Errno::PERM { self.open(path, OFlags::RDONLY) } else { Err(error) })?)
     }
@@ -57,7 +59,7 @@ impl RootDirectory {
         Ok(unlinkat(&self.0, path, AtFlags::empty())?)
     }
 
-    /// Syncs the directory's entries, and empties the drive's cache.
+    /// Syncs the directory's entries, and flushes the drive's write cache.
     pub(crate) fn sync(&self) -> io::Result<()> {
         self.0.sync_all()
     }
@@ -73,19 +75,22 @@ impl RootDirectory {
 
 impl Drop for RootDirectory {
     fn drop(&mut self) {
-        // A child process that is just starting holds a copy of the file, and would keep the lock.
+        // Unlock explicitly: a newly forked child process holds a copy of the descriptor, and would keep the lock after
+        // we close ours.
         let _ = self.0.unlock();
     }
 }
 
-/// Syncs a file or a directory. On macOS, it may stay in the drive's cache until [`RootDirectory::sync`], which is far slower.
+/// Syncs a file or a directory. On macOS, the data may stay in the drive's cache until [`RootDirectory::sync`], which
+/// is far slower.
 pub(crate) fn sync_path(path: &Path, _: AccessMode) -> io::Result<()> {
     let file = File::from(rustix::fs::open(path, OFlags::RDONLY | OPEN, Mode::empty())?);
     let found = file.metadata()?;
     if found.is_file() || found.is_dir() { Ok(rustix::fs::fsync(file)?) } else { Ok(()) }
 }
 
-/// Without `NONBLOCK`, a named pipe in place of a file would block the call.
+/// Flags for opening any existing file in the store. Without `NONBLOCK`, opening would hang if the file turned out to
+/// be a named pipe.
 const OPEN: OFlags = OFlags::CLOEXEC.union(OFlags::NONBLOCK);
 #[cfg(target_os = "linux")]
 const NO_ACCESS_TIME: OFlags = OFlags::NOATIME;

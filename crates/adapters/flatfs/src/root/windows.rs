@@ -1,4 +1,5 @@
-//! Calls on whole paths, with a lock file that Windows deletes when its holder exits.
+//! The store's root directory on Windows. File operations use absolute paths, and the lock is a file that Windows
+//! deletes when its holder exits.
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind};
@@ -18,7 +19,8 @@ pub(crate) struct RootDirectory {
 impl RootDirectory {
     pub(crate) const LOCK_FILE: Option<&str> = Some(LOCK);
 
-    /// A read-only store creates no lock file, so it only checks that there is no writer now.
+    /// Locks the store by opening its lock file exclusively. A read-only store doesn't create that file, so it only
+    /// checks that no writer has the store open right now.
     pub(crate) fn lock(path: &Path, access: AccessMode) -> Result<Self, TryLockError> {
         fs::metadata(path).map_err(TryLockError::Error)?;
         let mut options = File::options();
@@ -37,13 +39,13 @@ impl RootDirectory {
         Ok(Self { path: path.to_owned(), _lock: lock })
     }
 
-    /// `None` if the path isn't a regular file.
+    /// Returns the length of the file at `path`, or `None` if it isn't a regular file.
     pub(crate) fn length(&self, path: &str) -> io::Result<Option<u64>> {
         let found = fs::metadata(self.path.join(path))?;
         Ok(found.is_file().then_some(found.len()))
     }
 
-    /// Opens a directory too, as Unix does.
+    /// Opens `path` for reading. As on Unix, this also succeeds for a directory.
     pub(crate) fn open_to_read(&self, path: &str) -> io::Result<File> {
         File::options().read(true).custom_flags(FILE_FLAG_BACKUP_SEMANTICS).open(self.path.join(path))
     }

@@ -2,8 +2,8 @@
 //!
 //! A node reads requests in order, as its memory budget allows. Unread bodies use up the connection's flow control
 //! window. If later bodies took the whole window, the body that the node is reading would never arrive. So bodies are
-//! written one after the other. Short bodies may overtake within a part of the window, since on a slow link they would
-//! time out behind long ones.
+//! written one after the other. Short bodies may skip the queue as long as they fit in a reserved part of the window,
+//! since on a slow link they would time out behind long ones.
 
 use tokio::sync::{Mutex, MutexGuard, Semaphore, SemaphorePermit};
 
@@ -12,7 +12,7 @@ use crate::limits::{CLIENT_WINDOW_BYTES, STREAMS_MAX};
 #[derive(Debug)]
 pub(crate) struct RequestBodyQueue {
     writing: Mutex<()>,
-    /// A permit for each byte of the bodies that overtake.
+    /// Limits the total size of the short bodies that skip the queue; one permit per byte.
     overtaking: Semaphore,
 }
 
@@ -46,13 +46,13 @@ impl RequestBodyQueue {
 }
 
 impl BodyWritePermit<'_> {
-    /// Lets the next body follow.
+    /// Marks the body as written, so that the next body in the queue can be sent.
     pub(crate) fn written(&mut self) {
         self.writing = None;
     }
 }
 
-/// A quarter of the connection's flow control window.
+/// Maximum total size of the bodies that skip the queue: a quarter of the connection's flow control window.
 const OVERTAKING_BYTES_MAX: u32 = CLIENT_WINDOW_BYTES / 4;
 
 /// Bodies up to this length never wait: on all streams together, they take another quarter of the flow control window.

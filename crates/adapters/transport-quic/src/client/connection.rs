@@ -34,7 +34,7 @@ pub struct ClientConnection {
     bodies: RequestBodyQueue,
 }
 
-/// Why there is no connection.
+/// Why connecting to a node failed.
 ///
 /// No request was sent yet: try another node, or the same node later.
 #[derive(Debug, Error)]
@@ -46,7 +46,7 @@ pub enum ConnectError {
     /// The address can't be looked up or dialled.
     #[error("dialling {address}")]
     Dial {
-        /// The address.
+        /// The node's address.
         address: PeerAddress,
         /// The cause.
         source: std::io::Error,
@@ -54,7 +54,7 @@ pub enum ConnectError {
     /// The handshake failed: no node responded, or the other end doesn't belong to this cluster.
     #[error("can't connect to {address}")]
     Handshake {
-        /// The address.
+        /// The node's address.
         address: PeerAddress,
         /// The cause.
         source: ConnectionError,
@@ -62,7 +62,7 @@ pub enum ConnectError {
     /// Either end refused the other.
     #[error("{address}: {refusal}")]
     Refused {
-        /// The address.
+        /// The node's address.
         address: PeerAddress,
         /// The reason.
         refusal: ConnectionCloseReason,
@@ -70,7 +70,7 @@ pub enum ConnectError {
     /// The node didn't respond in time.
     #[error("no answer from {address} in time")]
     TimedOut {
-        /// The address.
+        /// The node's address.
         address: PeerAddress,
     },
 }
@@ -94,7 +94,8 @@ impl ConnectError {
         self.handshake_failure() == Some(HandshakeFailure::Busy)
     }
 
-    /// How far an attempt got. Of a name's addresses, the one that got furthest explains the failure best.
+    /// Ranks the error by how far the connection attempt got. If a host name has several addresses, the attempt that
+    /// got furthest explains the failure best.
     const fn progress(&self) -> u8 {
         match self {
             Self::Credentials(_) | Self::Dial { .. } => 0,
@@ -121,10 +122,10 @@ pub enum RequestError {
         /// Size of the body.
         body_bytes: usize,
     },
-    /// The connection ended before the whole request was sent, so the node never saw it; ask again, here or elsewhere.
+    /// The connection ended before the whole request was sent, so the node never saw it; retry on this or another node.
     #[error("the request was not sent")]
     NotSent,
-    /// The node was too busy and has done nothing; ask again later, or elsewhere.
+    /// The node was too busy and didn't execute the request; retry later, or on another node.
     #[error("the node is busy")]
     Busy,
     /// The request may have been carried out: the connection ended, or the node dropped the request, before a response
@@ -133,7 +134,7 @@ pub enum RequestError {
     Unknown,
 }
 
-/// How a stream of the client lane ends early.
+/// The error code with which a request's stream is reset or stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum StreamResetCode {
     Cancelled,
@@ -145,7 +146,7 @@ pub(crate) enum StreamResetCode {
 impl ClientConnection {
     /// Connects to a node of `cluster`, trying the addresses of its host name concurrently.
     ///
-    /// Each address gets five seconds. The lookup before takes as long as the resolver needs.
+    /// The timeout for each address is five seconds. The DNS lookup is limited only by the resolver's own timeouts.
     ///
     /// # Errors
     ///
@@ -246,7 +247,7 @@ impl ClientConnection {
     ///
     /// # Errors
     ///
-    /// [`RequestError`]; only after [`Unknown`](RequestError::Unknown), the request may have been carried out.
+    /// [`RequestError`]; the request may have been executed only if the error is [`Unknown`](RequestError::Unknown).
     pub async fn request(&self, header: Bytes, body: Bytes) -> Result<(Bytes, Bytes), RequestError> {
         if header.len() > BULK_HEADER_BYTES_MAX || body.len() > BULK_BODY_BYTES_MAX {
             return Err(RequestError::TooLarge { header_bytes: header.len(), body_bytes: body.len() });
@@ -257,7 +258,8 @@ impl ClientConnection {
         let sent = exchange.ask(header, body).await;
         permit.written();
         match sent {
-            // The node may respond, or refuse, before reading the whole request.
+            // Read the response even if the node stopped the stream: it may respond, or refuse, before reading the
+            // whole request.
             Ok(()) | Err(WriteError::Stopped(_)) => exchange.read_response().await,
             Err(WriteError::ConnectionLost(_) | WriteError::ClosedStream | WriteError::ZeroRttRejected) => {
                 Err(RequestError::NotSent)
@@ -282,12 +284,12 @@ impl ClientConnection {
     /// until its idle timeout.
     pub async fn close(&self) {
         ConnectionCloseReason::Closing.close(&self.connection);
-        // QUIC keeps a closed connection for several round trips, to respond to late packets. A client doesn't need to
-        // wait for that.
+        // Wait only briefly. QUIC keeps a closed connection for several round trips to respond to late packets, and a
+        // client doesn't need to wait for that.
         let _left = timeout(FAREWELL_TIME_MAX, self.endpoint.wait_idle()).await;
     }
 
-    /// Continues from another port, as behind a router that forgot the port mapping.
+    /// Moves the connection to another local port, to simulate a NAT router that forgot the port mapping.
     #[cfg(test)]
     pub(crate) fn change_address(&self) {
         let socket = std::net::UdpSocket::bind("0.0.0.0:0").expect("there is a free port");
@@ -331,7 +333,8 @@ struct InFlightRequest {
 impl InFlightRequest {
     async fn ask(&mut self, header: Bytes, body: Bytes) -> Result<(), WriteError> {
         self.send.write_all(&FramePreamble::of(&header, &body).encode()).await?;
-        // The node acts on a complete request, finished or not, so nothing may fail after the last byte.
+        // The node executes a request once it has all the bytes, even if the stream isn't finished. So no error may be
+        // returned after the last byte: skip empty parts, and ignore the result of `finish`.
         for part in [header, body] {
             if !part.is_empty() {
                 self.send.write_chunk(part).await?;

@@ -133,9 +133,9 @@ impl ClientResponder {
         Ok(())
     }
 
-    /// Refuses the request, because the node is too busy and has done nothing.
+    /// Refuses the request as busy, which tells the client that it wasn't executed.
     ///
-    /// The client may ask again, here or elsewhere.
+    /// The client may retry on this or another node.
     pub fn refuse(mut self) {
         self.responded = true;
         let _gone = self.stream.reset(StreamResetCode::Busy.code());
@@ -180,7 +180,7 @@ pub(crate) struct ClientAdmissionControl {
     budget: Arc<RequestBudget>,
     requests: mpsc::Sender<ClientRequest>,
     closed: CancellationToken,
-    /// The responses that were passed to `respond` and haven't arrived yet.
+    /// Tracks the responses that were passed to `respond` and haven't reached their clients yet.
     pub(crate) under_way: TaskTracker,
 }
 
@@ -282,7 +282,7 @@ async fn serve_request(
     {
         Ok(read) => read,
         Err(error) => {
-            // No request was carried out in any case; after a slow transfer, the client may ask again.
+            // The request wasn't executed. Report a transfer that was too slow as `Busy`, so that the client may retry.
             let code = match error {
                 ReadError::Slow => StreamResetCode::Busy,
                 ReadError::Broken => StreamResetCode::Malformed,
@@ -296,7 +296,7 @@ async fn serve_request(
     let response_time_max = limits.client_response_time_max;
     let responder = ClientResponder { stream: send, responded: false, response_time_max, under_way, _permit: budget };
     if header.is_empty() && body.is_empty() {
-        // This is only a liveness check, and the response must not depend on the node's load.
+        // An empty request is a liveness check. Respond here, so that the response doesn't depend on the node's load.
         let _gone = responder.respond(Bytes::new(), Bytes::new()).await;
         return;
     }
@@ -328,8 +328,8 @@ async fn read_request(
 /// The most bytes of a response that are passed to QUIC at once.
 const PIECE_BYTES_MAX: usize = 256 << 10;
 
-/// The client gets one more second to read a response for each this many bytes.
+/// The timeout for reading a response grows by one second per this many bytes of its body.
 const PACE_BYTES: u64 = 32 << 10;
 
-/// Requests read and not yet accepted.
+/// Maximum number of requests that have been read and are waiting for `accept`.
 const REQUESTS_QUEUED_MAX: usize = 64;

@@ -49,7 +49,7 @@ pub(crate) struct RequestPermit {
 pub(crate) enum ReadError {
     /// Other requests needed the reserved memory, or no bytes arrived for too long.
     Slow,
-    /// The stream ended early, or never held a request.
+    /// The stream ended early, or its contents are not a valid request.
     Broken,
 }
 
@@ -144,8 +144,8 @@ impl Drop for WaitingRequest<'_> {
     }
 }
 
-/// How often the arrival of bytes is checked.
+/// The interval at which a client's upload rate is checked.
 const PACE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Bytes that a client has to send per interval while other requests wait.
+/// Minimum number of bytes that a client must send per `PACE_INTERVAL` while other requests wait for memory.
 const PACE_BYTES: u64 = 16 << 10;

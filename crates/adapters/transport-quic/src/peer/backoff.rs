@@ -15,8 +15,8 @@ impl Backoff {
         Self { next: PAUSE_MIN.min(max), max }
     }
 
-    /// The next pause: between half and all of a time that doubles. So nodes that lost each other at the same moment
-    /// don't dial at the same moment.
+    /// Returns the next pause: a random time between half and all of the current delay, which then doubles. The jitter
+    /// keeps nodes that were disconnected at the same moment from dialling at the same moment.
     pub(crate) fn pause(&mut self) -> Duration {
         let pause = self.next.mul_f64(rand::rng().random_range(0.5..=1.0));
         self.next = (self.next * 2).min(self.max);

@@ -1,8 +1,8 @@
-//! Transfers, on a unidirectional stream per transfer.
+//! Sends and receives bulk transfers, each on its own unidirectional stream.
 //!
-//! The sender writes and does not finish the stream. After reading the whole transfer, the receiver stops the stream
-//! with [`RECEIVED`](TransferStopCode::Received). So a single frame confirms the transfer. An acknowledgement of QUIC wouldn't,
-//! since it comes before the receiver has decided to take the bytes.
+//! The sender writes the transfer but doesn't finish the stream. After reading the whole transfer, the receiver stops
+//! the stream with [`RECEIVED`](TransferStopCode::Received), so a single QUIC frame confirms the transfer. QUIC's own
+//! acknowledgement can't serve as confirmation, since it comes before the receiver has decided to accept the bytes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -32,8 +32,8 @@ pub(crate) enum TransferStopCode {
 #[derive(Clone, Debug)]
 pub(crate) struct BulkLane {
     pub(crate) connection: Connection,
-    /// Streams of received transfers. Their resets wait for the next transfer and share its datagrams, which saves a
-    /// datagram and its acknowledgement.
+    /// The streams of confirmed transfers, not reset yet. They are reset when the next transfer begins, so that the
+    /// resets share its datagrams, which saves a datagram and its acknowledgement.
     spent: Arc<Mutex<Vec<ResetOnDropStream>>>,
 }
 
@@ -113,7 +113,7 @@ async fn receive(
     TransferStopCode::Received
 }
 
-/// A stream that is reset on drop; quinn would finish the stream.
+/// A send stream that is reset on drop. By default, quinn would finish it instead.
 #[derive(Debug)]
 struct ResetOnDropStream {
     stream: SendStream,
@@ -150,6 +150,6 @@ impl TransferStopCode {
     }
 }
 
-/// A spent stream counts against [`STREAMS_MAX`] until a new transfer begins. The remaining streams serve the transfers
-/// that already wait for one.
+/// Maximum number of streams of confirmed transfers whose reset is delayed. They count against [`STREAMS_MAX`] until a
+/// new transfer begins, so enough streams must remain for the transfers that are already waiting for one.
 const SPENT_STREAMS_MAX: usize = STREAMS_MAX as usize / 8;

@@ -27,7 +27,7 @@ pub(crate) struct DialContext<'a> {
     pub(crate) identity: &'a LocalIdentity,
     /// `None` once the transport is closed.
     pub(crate) endpoint: &'a Mutex<Option<quinn::Endpoint>>,
-    /// The address of the endpoint.
+    /// The local address that the endpoint is bound to.
     pub(crate) local: SocketAddr,
     pub(crate) configs: &'a Mutex<DialConfigs>,
     pub(crate) connections: &'a Connections<PeerLinkHandle>,
@@ -47,7 +47,7 @@ pub(crate) struct DialConfigs {
 }
 
 impl DialContext<'_> {
-    /// Keeps a connection to `node` alive until the future is dropped. `carry` gets every new connection.
+    /// Dials `node` whenever it is disconnected, until the future is dropped. Passes every new connection to `carry`.
     pub(crate) async fn keep_connected(
         &self,
         node: NodeId,
@@ -70,8 +70,8 @@ impl DialContext<'_> {
                         tracing::warn!(%node, advice, "peer_refused_our_key_as_lost");
                     }
                     tracing::debug!(%node, %address, %error, source = source_of(&error), "dial_failed");
-                    // If the peer's own dial has succeeded meanwhile, a failure recorded now would be stale, and would
-                    // outlast that connection.
+                    // Record the failure only if the peer is still disconnected. If its own dial has succeeded
+                    // meanwhile, the record would be stale, and would remain after that connection closes.
                     if self.connections.connected(node).is_none()
                         && let Some(cause) = describe(&error, address, self.trust)
                     {
@@ -90,7 +90,8 @@ impl DialContext<'_> {
     ) -> Result<(Connection<PeerLinkHandle>, ConnectionPair), DialError> {
         let addresses = look_up(address).await.map_err(DialError::Lookup)?;
         self.handshakes.set_member(node, &addresses);
-        // Only the winner sends a Hello: a second one would replace the first connection at the peer.
+        // Race the addresses without sending a Hello, and greet only the winner: a second Hello would make the peer
+        // replace the first connection.
         let attempt = |remote| self.step(node, remote, self.connect(node, remote));
         let raced = race(addresses, attempt).await;
         let (control, bulk) =
@@ -126,7 +127,8 @@ impl DialContext<'_> {
         }
     }
 
-    /// Runs one step of a dial within the handshake timeout, and counts a refusal by this node.
+    /// Runs one step of a dial within the handshake timeout. If this node refuses the peer, counts and logs the
+    /// refusal.
     async fn step<T>(
         &self,
         node: NodeId,
@@ -158,11 +160,13 @@ impl DialContext<'_> {
             async move {
                 let connection = connecting?.await?;
                 let refusal = match subject(&connection) {
-                    // The peer dialled too and was faster: by a whole second if it was just starting and missed our first
-                    // datagram. A replacement would lose the frames under way.
+                    // Abandon this dial if the peer's own dial has already succeeded: replacing that connection would
+                    // lose the frames in flight. The peer can be faster by a whole second if it was just starting and
+                    // missed our first datagram.
                     _ if self.connections.connected(node).is_some() => ConnectionCloseReason::Settled,
                     Ok(Subject::Node { node: found, .. }) if found == node => return Ok(connection),
-                    // A member listens under the id 0 until it has an identity, and reports a long wait itself.
+                    // Node id 0 is a member that is still waiting for its identity. Give up without a warning: that
+                    // member reports a long wait itself.
                     Ok(Subject::Node { node: NodeId(0), .. }) => {
                         self.give_up(&connection, node);
                         return Err(DialError::NotAdmitted);
@@ -171,7 +175,8 @@ impl DialContext<'_> {
                         self.give_up(&connection, node);
                         return Err(DialError::AddressReused);
                     }
-                    // Another node may have the address by now. Our Hello would replace the live connection to that node.
+                    // The address now belongs to a different node. Refuse before sending our Hello, which would replace
+                    // our live connection to that node.
                     Ok(Subject::Node { .. }) => ConnectionCloseReason::UnexpectedNode,
                     Ok(_) | Err(_) => return Ok(connection),
                 };
@@ -183,8 +188,8 @@ impl DialContext<'_> {
         tokio::try_join!(lane(control), lane(bulk))
     }
 
-    /// Whether `found` is a later member with the address of `dialled`. The members dial a replaced node for a while
-    /// after its removal, and its successor does until it has caught up.
+    /// Whether `found` is a newer member that has taken over the address of `dialled`. Such dials are expected: members
+    /// keep dialling a replaced node for a while after its removal, and so does its successor until it has caught up.
     fn is_successor(&self, found: NodeId, dialled: NodeId) -> bool {
         let address = |node| self.connections.address(node);
         dialled < found && (found == self.identity.peer.node || address(found) == address(dialled))
@@ -221,7 +226,8 @@ impl DialContext<'_> {
         }
     }
 
-    /// An IPv6 socket reaches IPv4 addresses only in mapped form, and not if it is bound to one IPv6 address.
+    /// Converts `remote` to an address that our socket can send to. An IPv6 socket reaches IPv4 addresses only in
+    /// IPv4-mapped form, and not at all if it is bound to a specific IPv6 address.
     fn reachable(&self, remote: SocketAddr) -> Result<SocketAddr, DialError> {
         match (self.local.ip(), remote.ip()) {
             (IpAddr::V6(local), IpAddr::V4(ip)) if local.is_unspecified() || local.to_ipv4_mapped().is_some() => {
@@ -237,7 +243,8 @@ fn source_of(error: &DialError) -> String {
     std::error::Error::source(error).map(ToString::to_string).unwrap_or_default()
 }
 
-/// How far an attempt got. Of a name's addresses, the one that got furthest explains the failure best.
+/// Ranks an error by how far the dial got. If a host name has several addresses, the attempt that got furthest explains
+/// the failure best.
 const fn progress(error: &DialError) -> u8 {
     match error {
         DialError::Lookup(_) | DialError::NoHost | DialError::Connect(_) | DialError::OtherIpVersion => 0,

@@ -30,7 +30,7 @@ pub(crate) struct LocalIdentity {
     pub(crate) revoked_keys: RevokedKeys,
 }
 
-/// A connection of a pair, after the peer's Hello was received and accepted.
+/// The control or bulk connection to a peer, after the peer's Hello was received and accepted.
 pub(crate) struct LaneConnection {
     pub(crate) connection: Connection,
     pub(crate) send: SendStream,
@@ -91,7 +91,8 @@ impl LocalIdentity {
                 Some(reason) => {
                     let refusal = ConnectionCloseReason::of(&reason);
                     self.report_peer_refusal(&connection, refusal);
-                    // For a TLS failure, the connection error contains the alert, which is more informative.
+                    // For a TLS failure, report the connection error instead of the close reason: it contains the more
+                    // informative TLS alert.
                     let refusal = refusal.filter(|refusal| *refusal != ConnectionCloseReason::Handshake);
                     Err(refusal.map_or(reason.into(), DialError::RefusedByPeer))
                 }
@@ -122,7 +123,8 @@ impl LocalIdentity {
     ) -> Result<(), ConnectionCloseReason> {
         let hello = Hello::new(self.cluster, self.peer, lane, dial, &self.wire_versions).encode();
         let length = u16::try_from(hello.len()).expect("a hello is far shorter than 64 KiB").to_be_bytes();
-        // A dialler that has connected by another path has closed this connection, or dropped the stream just before.
+        // Classify a failed write. It is normal for a dialler that has connected by another path to close this
+        // connection, or to drop the stream just before closing.
         let unsaid = |error| match error {
             WriteError::ConnectionLost(reason) => ConnectionCloseReason::of_greeting(Some(reason)),
             WriteError::Stopped(_) => ConnectionCloseReason::Closing,
@@ -143,11 +145,13 @@ impl LocalIdentity {
             return Err(ConnectionCloseReason::Identity);
         }
         let usable = self.check_versions(hello).and_then(|()| self.revoked_keys.check(&key(connection)?));
-        // A recovered copy of a data directory runs without peers, and must not fence anybody.
+        // Version 0 marks an endpoint that runs without peers, such as a recovered copy of a data directory. If either
+        // end offers it, don't report the peer as removed, which would fence it.
         let wants_peers = hello.wire_version_max != 0 && *self.wire_versions.end() != 0;
         match usable {
             Ok(()) => self.policy.admit(hello.peer()).map_err(ConnectionCloseReason::of_identity),
-            // The peer is refused either way, but only this reason stops its writes.
+            // The peer is refused anyway, for its versions or its key. Report `Removed` if that applies too, because
+            // only this reason makes the peer stop writing.
             Err(_) if wants_peers && self.policy.admit(hello.peer()) == Err(IdentityRefusal::Removed) => {
                 Err(ConnectionCloseReason::Removed)
             }
@@ -156,7 +160,8 @@ impl LocalIdentity {
     }
 
     fn check_versions(&self, hello: &Hello) -> Result<(), ConnectionCloseReason> {
-        // No release speaks version 0, which an endpoint offers in order to have no peers.
+        // The range starts at 1 because version 0 doesn't indicate an old release: an endpoint offers it in order to
+        // have no peers.
         if (1..*self.wire_versions.start()).contains(&hello.wire_version_max) {
             return Err(ConnectionCloseReason::TooOld);
         }
@@ -166,8 +171,8 @@ impl LocalIdentity {
         Ok(())
     }
 
-    /// Tells the policy whether the peer accepted our identity. The peer's own identity was proved during the TLS
-    /// handshake, unless its key is revoked.
+    /// Informs the policy if the peer refused this node's identity. The peer is believed because the TLS handshake
+    /// authenticated it, unless its key is revoked.
     fn report_peer_refusal(&self, connection: &Connection, refusal: Option<ConnectionCloseReason>) {
         if let Some(reason) = refusal.and_then(ConnectionCloseReason::identity)
             && let Ok(Subject::Node { cluster, node, incarnation }) = subject(connection)
@@ -217,6 +222,6 @@ async fn hear(receive: &mut RecvStream) -> Result<Hello, ConnectionCloseReason> 
     Hello::decode(bytes).map_err(|_| ConnectionCloseReason::MalformedHello)
 }
 
-/// A placeholder for the server name that TLS requires. Our names are in the certificates, and the placeholder isn't
-/// sent.
+/// A placeholder for the server name that TLS requires. It is never sent; nodes are identified by the names in their
+/// certificates.
 pub(crate) const SERVER_NAME: &str = "blockraft.invalid";

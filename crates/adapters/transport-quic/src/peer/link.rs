@@ -1,4 +1,4 @@
-//! A live pair of connections: carries frames and transfers until either connection ends.
+//! A link to a peer: a control and a bulk connection, which carry frames and transfers until either one closes.
 
 use blockraft_transport::bulk_inbox::BulkBudget;
 use blockraft_transport::connections::Connection;
@@ -20,7 +20,7 @@ use crate::revoked_keys::RevokedKeys;
 pub(crate) struct PeerLinkHandle {
     pub(crate) control: quinn::Connection,
     pub(crate) bulk: BulkLane,
-    /// The newest version of the messages above the transport that the peer speaks.
+    /// The newest version of the application protocol that the peer supports.
     pub(crate) wire_version_max: u16,
 }
 
@@ -52,7 +52,8 @@ pub(crate) async fn carry(
     let control = pair.control.connection.clone();
     let bulk = pair.bulk.connection.clone();
     let lost = async {
-        // The lanes have different keys if the peer renewed its certificate between the two dials.
+        // Watch the keys of both connections for revocation. They differ if the peer renewed its certificate between
+        // the two handshakes.
         let (Ok(one), Ok(other)) = (handshake::key(&control), handshake::key(&bulk)) else {
             return ConnectionCloseReason::Handshake;
         };

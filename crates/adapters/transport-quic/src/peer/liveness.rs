@@ -13,7 +13,8 @@ use crate::limits::CONTROL_WINDOW_BYTES;
 pub(crate) async fn responds(control: &Connection) -> bool {
     let acknowledgements = || control.stats().frame_rx.acks;
     let before = acknowledgements();
-    // quinn has no call for a PING. It announces a larger window at once, and every release acknowledges that.
+    // quinn can't send a PING on demand, so raise the receive window briefly instead. quinn announces the larger window
+    // at once, and a peer of any release acknowledges that packet.
     for window in [CONTROL_WINDOW_BYTES + 1, CONTROL_WINDOW_BYTES] {
         control.set_receive_window(VarInt::from_u32(window));
     }
@@ -25,7 +26,8 @@ pub(crate) async fn responds(control: &Connection) -> bool {
     timeout(SILENCE_MAX, acknowledged).await.is_ok() && control.close_reason().is_none()
 }
 
-/// Longer than the keepalive interval, and shorter than the time that a dialler waits for the response to its Hello.
+/// How long the liveness test waits for an acknowledgement. Longer than the keep-alive interval, and shorter than the
+/// time that a dialler waits for the response to its Hello.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);

@@ -1,9 +1,9 @@
-//! The certificate authority of a cluster, without trust in or from any other authority.
+//! A cluster's self-contained certificate authority (CA).
 //!
-//! An authority can have a successor. The old authority vouches for the new authority in a certificate, which
-//! accompanies all certificates from the new authority. So nodes and clients that trust only the old authority accept
-//! new certificates, too; all others are told to trust both. Nodes and clients needn't change at the same moment, and
-//! the old authority is dropped once no longer used.
+//! In a CA rotation, an authority is replaced by a successor. The old authority cross-signs the new one, and that
+//! certificate accompanies all certificates from the new authority. So nodes and clients that trust only the old
+//! authority accept new certificates too; all others are configured to trust both. Nodes and clients needn't switch at
+//! the same moment, and the old authority is dropped once it is no longer used.
 
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -25,15 +25,15 @@ pub use crate::pki::validity::CertificateValidity;
 
 /// A cluster's certificate authority, with its private key.
 ///
-/// New keys have rcgen's default type. An authority whose key has another type issues certificates for them too.
+/// New keys use rcgen's default algorithm, even if the authority's own key uses a different one.
 ///
 /// Keep the key only where `init`, `members invite`, `members renew` and `client` run.
 pub struct Authority {
     cluster: ClusterId,
-    /// The trusted certificates. A trusted predecessor's comes first.
+    /// The trusted CA certificates: the predecessor's, if it is still trusted, followed by this authority's own.
     certificate_pem: String,
     key: KeyPair,
-    /// The certificate in which the predecessor vouches for this authority. `None` without a predecessor, or once the
+    /// This authority's certificate as cross-signed by its predecessor. `None` without a predecessor, or once the
     /// predecessor was dropped.
     voucher_pem: Option<String>,
 }
@@ -58,7 +58,7 @@ pub enum IssueCertificateError {
         /// The cause.
         source: rcgen::Error,
     },
-    /// The authority is a successor itself, and its predecessor is still trusted.
+    /// A CA rotation is still in progress: this authority's predecessor hasn't been dropped yet.
     #[error("a CA rotation of cluster {cluster} is unfinished: the previous CA wasn't dropped yet")]
     Succeeding {
         /// The authority's cluster.
@@ -86,7 +86,7 @@ impl Authority {
         Self::with_key(cluster, key, validity)
     }
 
-    /// Issues credentials that never expire, under the authority that `seed` determines.
+    /// Issues credentials that never expire, signed by an authority whose key is derived from `seed`.
     ///
     /// The authority's key is always Ed25519: all members must derive the same key, whatever their release, and ring makes
     /// no other type from a seed.
@@ -129,8 +129,8 @@ impl Authority {
     ///
     /// # Errors
     ///
-    /// [`IssueCertificateError::Succeeding`] until the predecessor was [dropped](Self::drop_predecessor), and
-    /// [`IssueCertificateError::Certificate`].
+    /// [`IssueCertificateError::Succeeding`] until this authority's own predecessor has been
+    /// [dropped](Self::drop_predecessor), and [`IssueCertificateError::Certificate`].
     pub fn succeed(&self) -> Result<Self, IssueCertificateError> {
         let cluster = self.cluster;
         if self.has_predecessor() {
@@ -180,7 +180,7 @@ impl Authority {
         self.has_signed(&credentials.certificate_pem)
     }
 
-    /// The SHA-256 hash of the authority's public key, which tells it from its predecessors and successors.
+    /// The SHA-256 hash of the authority's public key, which distinguishes it from its predecessors and successors.
     #[doc(hidden)]
     #[must_use]
     pub fn key_fingerprint(&self) -> KeyFingerprint {
@@ -199,7 +199,7 @@ impl Authority {
         &self.certificate_pem
     }
 
-    /// The private key, and the certificate in which a predecessor vouches for it.
+    /// The private key as PEM, followed by the certificate cross-signed by the predecessor, if any.
     ///
     /// The holder of the key can pose as any node of the cluster.
     #[must_use]
@@ -265,8 +265,8 @@ impl Authority {
         })
     }
 
-    /// Nodes consider the authority that expires later to be the newer one, so the successor must expire later whatever
-    /// the clock says.
+    /// The validity period for a successor. It always ends after this authority's, whatever the clock says, because
+    /// nodes consider the authority that expires later to be the newer one.
     fn successor_validity(&self) -> CertificateValidity {
         let usual = CertificateValidity::starting_now(AUTHORITY_DAYS);
         let own = certificate("authority", self.own_certificate_pem()).ok();
@@ -275,7 +275,7 @@ impl Authority {
         CertificateValidity { until: usual.until.max(later), ..usual }
     }
 
-    /// The certificate that belongs to the key, among the trusted certificates.
+    /// This authority's own certificate, selected from the trusted certificates by its key.
     fn own_certificate_pem(&self) -> &str {
         let own = bundle::sections(&self.certificate_pem).find(|section| self.has_signed(section));
         own.unwrap_or(&self.certificate_pem)
@@ -285,7 +285,7 @@ impl Authority {
         let Ok(certificate) = certificate("certificate", pem) else { return false };
         let Ok((_, signed)) = parse_x509_certificate(&certificate) else { return false };
         let key = self.key.public_key_raw();
-        // An algorithm for another type of key rejects the key.
+        // Try every signature algorithm; those for other key types simply reject the key.
         provider().signature_verification_algorithms.all.iter().any(|algorithm| {
             algorithm.verify_signature(key, signed.tbs_certificate.as_ref(), &signed.signature_value.data).is_ok()
         })
@@ -321,7 +321,7 @@ pub const AUTHORITY_DAYS: u32 = 3_653;
 /// membership, not by expiry.
 pub const SUBJECT_DAYS: u32 = 1_826;
 
-/// The last second of the year 9999, since 1970: a certificate can't name a later end.
+/// The latest expiry time that a certificate can express: the last second of the year 9999, as time since 1970.
 const END_MAX: Duration = Duration::from_secs(253_402_300_799);
 
 /// The bytes before the seed in the PKCS #8 form of an Ed25519 key.

@@ -1,18 +1,18 @@
-//! PEM texts with several certificates, such as `ca.pem` while an authority succeeds another.
+//! Reads PEM texts with several certificates, such as `ca.pem` during a CA rotation.
 
 use core::iter;
 
 use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::{Error, PemObject};
 
-/// The certificates in a text, from begin marker to end marker. Comments, byte order marks and other lines in between
-/// are left out, and line ends may be of any system.
+/// Splits a PEM text into its certificates, each from its begin marker to its end marker. Skips comments, byte order
+/// marks and other lines between them, and accepts any line endings.
 pub(crate) fn sections(pem: &str) -> impl Iterator<Item = &str> {
     let mut rest = pem;
     iter::from_fn(move || {
         let (_, section) = rest.split_at_checked(rest.find(BEGIN)?)?;
-        // A truncated certificate reaches to the next certificate, so that reading fails. Leaving it out would hide the
-        // damage.
+        // Extend a truncated certificate up to the start of the next one, so that parsing it fails. Skipping it would
+        // hide the damage.
         let next = section.match_indices(BEGIN).nth(1).map_or(section.len(), |(at, _)| at);
         let end = section.find(END).map_or(next, |at| next.min(at + END.len()));
         let (section, behind) = section.split_at_checked(end)?;

@@ -25,7 +25,7 @@ pub struct Credentials {
     pub certificate_pem: String,
     /// The private key; never printed.
     pub key_pem: String,
-    /// The certificates of the trusted authorities: the other side needs a signature from any of them.
+    /// The certificates of the trusted authorities. The other end's certificate must be signed by one of them.
     pub authority_pem: String,
 }
 
@@ -36,7 +36,7 @@ pub enum CredentialsError {
     /// A PEM text is damaged, or lacks the expected part.
     #[error("the {part} is not readable PEM")]
     Pem {
-        /// Certificate, key or authority.
+        /// Which PEM text is affected: the certificate, the key or the authority.
         part: &'static str,
         /// The reason.
         source: pem::Error,
@@ -44,10 +44,10 @@ pub enum CredentialsError {
     /// The certificate doesn't name a node or client of a cluster.
     #[error("invalid certificate name")]
     Subject(#[from] SubjectError),
-    /// The certificate names another subject than its holder.
+    /// The certificate was issued for a different subject than the one that is trying to use it.
     #[error("the certificate was issued for {found}, not {expected}")]
     OtherSubject {
-        /// The holder.
+        /// The subject that is trying to use the certificate.
         expected: Box<Subject>,
         /// The name in the certificate.
         found: Box<Subject>,
@@ -58,7 +58,7 @@ pub enum CredentialsError {
         /// The number of days since it expired.
         days: u64,
     },
-    /// The certificate isn't valid yet by this machine's clock, which is more likely wrong.
+    /// The certificate isn't valid yet according to this machine's clock; most likely a clock is wrong.
     #[error("the certificate isn't valid yet: check this machine's clock, and that of the machine that issued it")]
     Early,
     /// The key doesn't belong to the certificate, or one of the two is of an unknown kind.
@@ -72,7 +72,7 @@ pub enum CredentialsError {
 /// Parsed [`Credentials`].
 #[derive(Debug)]
 pub(crate) struct ParsedCredentials {
-    /// The certificate comes first.
+    /// The certificate chain, starting with the holder's own certificate.
     pub(crate) certificates: Vec<CertificateDer<'static>>,
     pub(crate) key: PrivateKeyDer<'static>,
     pub(crate) authorities: Vec<CertificateDer<'static>>,
@@ -99,7 +99,7 @@ impl Credentials {
 
     /// The validity period of the certificate.
     ///
-    /// Once it has expired, its holder is refused without a new certificate.
+    /// Once it has expired, its holder is refused until it gets a new certificate.
     ///
     /// # Errors
     ///
@@ -132,7 +132,7 @@ impl Credentials {
         })
     }
 
-    /// Whether the credentials trust every authority in `authority_pem`; an unreadable text names no authority.
+    /// Whether the credentials trust every authority in `authority_pem`. An unreadable text counts as empty.
     #[must_use]
     pub fn trusts_all(&self, authority_pem: &str) -> bool {
         let read = |pem| bundle::certificates(pem).unwrap_or_default();
@@ -140,7 +140,7 @@ impl Credentials {
         read(authority_pem).iter().all(|authority| trusted.contains(authority))
     }
 
-    /// Whether the certificate is valid now.
+    /// Checks that the certificate is valid now.
     ///
     /// # Errors
     ///
@@ -180,8 +180,8 @@ impl Credentials {
         Ok(())
     }
 
-    /// The text for a key file with both key and certificate, so that both are replaced at once: see
-    /// [`certificate_with_key`].
+    /// The contents of a key file that holds both the key and the certificate, so that a renewal replaces both
+    /// atomically: see [`certificate_with_key`].
     #[must_use]
     pub fn key_and_certificate_pem(&self) -> String {
         format!("{}\n{}", self.key_pem.trim_end(), self.certificate_pem)
@@ -220,7 +220,7 @@ pub fn certificate_with_key(key_pem: &str) -> Option<String> {
     (!sections.is_empty()).then(|| sections.join("\n") + "\n")
 }
 
-/// Parses the first certificate in a text; any others only accompany it.
+/// Parses the first certificate in a PEM text, and ignores the rest of the chain.
 pub(crate) fn certificate(part: &'static str, pem: &str) -> Result<CertificateDer<'static>, CredentialsError> {
     let section = bundle::sections(pem).next().unwrap_or_default();
     CertificateDer::from_pem_slice(section.as_bytes()).map_err(|source| CredentialsError::Pem { part, source })

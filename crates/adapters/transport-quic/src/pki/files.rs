@@ -50,7 +50,8 @@ pub fn write_secret(path: &Path, secret: &[u8]) -> io::Result<()> {
     })
 }
 
-/// Creates a private file, and removes it if `fill` fails: it may read back intact although the disk lacks its contents.
+/// Creates a file that only its owner can access, and passes it to `fill`. Removes the file if `fill` fails, because it
+/// might read back intact although the disk lacks its contents.
 fn create_or_remove(path: &Path, fill: impl FnOnce(File) -> io::Result<()>) -> io::Result<()> {
     let mut options = OpenOptions::new();
     #[cfg(unix)]
@@ -61,26 +62,27 @@ fn create_or_remove(path: &Path, fill: impl FnOnce(File) -> io::Result<()>) -> i
     })
 }
 
-/// Reads a text that [`write_secret`] wrote, also after an editor changed its encoding. Lines end with LF.
+/// Reads a text that [`write_secret`] wrote, even if an editor has changed its encoding. Converts line endings to LF.
 ///
 /// # Errors
 ///
-/// [`ReadSecretError::Exposed`] when the permissions were opened since, other than to the group of a whole volume.
-/// On Windows, they aren't checked.
+/// [`ReadSecretError::Exposed`] if other users can access the file, except for a group that owns the whole volume, as
+/// with Kubernetes' `fsGroup`. On Windows, permissions aren't checked.
 pub fn read_secret(path: &Path) -> Result<String, ReadSecretError> {
     #[cfg(unix)]
     check_private(path)?;
     read(path)
 }
 
-/// Reads a key from [`write_secret`], and the two certificates beside it, which are no secrets.
+/// Reads credentials from their three files. The key file must be private, as [`write_secret`] leaves it; the
+/// certificate and the authority's certificate aren't secret.
 ///
 /// # Errors
 ///
 /// As [`read_secret`].
 pub fn read_credentials(certificate: &Path, key: &Path, authority: &Path) -> Result<Credentials, ReadSecretError> {
-    // The certificate is read first: a renewal replaces the key before the certificate, so a new certificate here
-    // implies a new key there, with the certificate inside.
+    // Read the certificate first, in case a renewal is running. A renewal replaces the key file first, so if this read
+    // sees the new certificate, the next read sees the new key file, which embeds its certificate.
     let certificate = read(certificate);
     let key_pem = read_secret(key)?;
     let certificate_pem = match certificate_with_key(&key_pem) {
@@ -103,8 +105,9 @@ fn check_private(path: &Path) -> Result<(), ReadSecretError> {
     if mode & !allowed == 0 { Ok(()) } else { Err(ReadSecretError::Exposed { path: path.to_owned(), mode }) }
 }
 
-/// Whether the volume belongs to a group, as with Kubernetes' `fsGroup`: new files inherit the group of their
-/// directory. Each mount gives the group the owner's permissions, so an operator can't revoke them.
+/// Whether the file is on a volume owned by a group, as with Kubernetes' `fsGroup`, where new files inherit their
+/// directory's group. Group access must be tolerated there: each mount gives the group the owner's permissions, so an
+/// operator can't revoke them.
 #[cfg(unix)]
 fn is_opened_to_volume_group(path: &Path, file: &fs::Metadata) -> bool {
     let dir = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));

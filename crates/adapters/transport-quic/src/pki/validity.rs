@@ -11,14 +11,15 @@ use crate::subject::SubjectError;
 /// The validity period of a certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CertificateValidity {
-    /// The first moment.
+    /// The time at which the certificate becomes valid.
     pub from: SystemTime,
-    /// The last moment.
+    /// The last moment at which the certificate is valid.
     pub until: SystemTime,
 }
 
 impl CertificateValidity {
-    /// From an hour ago, so that a slightly slow clock doesn't refuse a new certificate, until `days` days from now.
+    /// A period that ends `days` days from now. It starts an hour ago, so that a machine with a slightly slow clock
+    /// accepts a new certificate.
     #[must_use]
     pub fn starting_now(days: u32) -> Self {
         let now = SystemTime::now();
@@ -26,7 +27,7 @@ impl CertificateValidity {
         Self { from, until: now + Duration::from_secs(u64::from(days) * SECONDS_OF_A_DAY) }
     }
 
-    /// Whole days from now until the end; -1 on the first day after it.
+    /// The number of whole days until the certificate expires; -1 on the first day after expiry.
     #[must_use]
     pub fn days_left(&self) -> i64 {
         let days = |time: Duration| i64::try_from(time.as_secs() / SECONDS_OF_A_DAY).unwrap_or(i64::MAX);

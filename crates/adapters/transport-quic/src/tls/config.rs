@@ -16,14 +16,14 @@ use crate::pki::credentials::{Credentials, CredentialsError, ParsedCredentials};
 use crate::provider::provider;
 use crate::tls::verifier::{MemberVerifier, NodeVerifier};
 
-/// The protocol between nodes.
+/// The ALPN protocol name for connections between nodes.
 pub const PEER_ALPN: &[u8] = b"blockraft-peer/1";
 
-/// The protocol between clients and nodes.
+/// The ALPN protocol name for connections from clients to nodes.
 pub const CLIENT_ALPN: &[u8] = b"blockraft-client/1";
 
-/// The dialled end, for both protocols; whether a certificate may speak the chosen protocol is decided after the
-/// handshake.
+/// Builds the TLS server configuration, which accepts both the peer and the client protocol. Whether a certificate's
+/// role fits the chosen protocol is checked after the handshake.
 pub(crate) fn server(credentials: &Credentials, cluster: ClusterId) -> Result<ServerConfig, CredentialsError> {
     let ParsedCredentials { certificates, key, authorities } = credentials.parse()?;
     let provider = provider();
@@ -39,7 +39,7 @@ pub(crate) fn server(credentials: &Credentials, cluster: ClusterId) -> Result<Se
     Ok(config)
 }
 
-/// The dialling end, for a single protocol.
+/// Builds the TLS client configuration for dialling with the ALPN name `protocol`.
 pub(crate) fn client(
     credentials: &Credentials,
     cluster: ClusterId,
@@ -68,7 +68,8 @@ fn trusting(authorities: Vec<CertificateDer<'static>>) -> Result<Arc<RootCertSto
     Ok(Arc::new(trusted))
 }
 
-/// QUIC forbids TLS 1.2 (RFC 9001, section 4.2), which is among the defaults if the program enables it in rustls.
+/// Only TLS 1.3. QUIC forbids TLS 1.2 (RFC 9001, section 4.2), which rustls would offer by default if the application
+/// enables that feature.
 static VERSIONS: &[&SupportedProtocolVersion] = &[&TLS13];
 
 #[cfg(test)]

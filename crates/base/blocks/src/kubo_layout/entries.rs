@@ -67,7 +67,7 @@ impl Iterator for BlockDirectoryEntries {
 pub struct Entry(PathBuf);
 
 impl Entry {
-    /// The path, which begins with that of the listed directory.
+    /// The entry's path, including that of the listed directory.
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.0

@@ -9,7 +9,8 @@ pub fn encode_key(cid: &Cid) -> String {
     Base::Base32Upper.encode(cid.hash().to_bytes())
 }
 
-/// The bytes of a key. They are a multihash, or possibly a CID in a repository from before Kubo 0.12.
+/// Decodes a block's file name key from base32. The result is a multihash, or possibly a CID in a repository from
+/// before Kubo 0.12.
 #[must_use]
 pub fn decode_key(key: &str) -> Option<Vec<u8>> {
     Base::Base32Upper.decode(key).ok()
@@ -17,9 +18,9 @@ pub fn decode_key(key: &str) -> Option<Vec<u8>> {
 
 /// The extension that follows the key in a block's file name. Other files in a shard directory are unfinished writes.
 pub(crate) const EXTENSION: &str = ".data";
-/// The file with the shard function.
+/// The name of the file that specifies the shard function.
 pub const SHARDING: &str = "SHARDING";
-/// Kubo's description of the layout.
+/// The name of the file in which Kubo describes the layout.
 pub const README: &str = "_README";
 /// The file with the label of the member that owns the store.
 pub const OWNER: &str = "_OWNER";

@@ -80,7 +80,8 @@ pub fn read(root: &Path) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// Whether the text of `SHARDING` names version 1 of the layout. Its blocks can then be listed, whatever the function is.
+/// Whether the text of `SHARDING` specifies version 1 of the layout. If so, the blocks can be listed even if the shard
+/// function is unknown.
 #[must_use]
 pub fn is_version_1(text: &str) -> bool {
     text.trim().starts_with(VERSION_1)

@@ -28,7 +28,7 @@ fn in_lanes(lanes: SimdSupport, scalar: ScalarHasher, messages: &[&[u8]]) -> Vec
     digests
 }
 
-/// Hashes at most as many messages as there are lanes.
+/// Hashes a group of at most one message per SIMD lane, in parallel if that is faster than one at a time.
 fn of_group(lanes: SimdSupport, scalar: ScalarHasher, messages: &[&[u8]]) -> Vec<Digest> {
     if lanes.pays(messages, scalar) {
         lanes.of_group(messages)
@@ -41,8 +41,8 @@ fn of_group(lanes: SimdSupport, scalar: ScalarHasher, messages: &[&[u8]]) -> Vec
 /// instructions.
 static LANES: LazyLock<Option<SimdSupport>> = LazyLock::new(|| {
     // `avx512fp16` identifies Intel's server processors since Sapphire Rapids, where sixteen lanes take half the time
-    // of the SHA instructions. Earlier processors that have both may split each wide operation in two. In a debug build
-    // the SIMD code is slow.
+    // of the SHA instructions. Earlier processors that have both may split each wide operation in two. In a debug
+    // build, the SIMD code never beats the SHA instructions.
     let beat_hardware = std::arch::is_x86_feature_detected!("avx512fp16") && !cfg!(debug_assertions);
     let may_pay = !knows_sha256() || beat_hardware;
     SimdSupport::available().find(|lanes| may_pay && are_correct(lanes.count(), |group| lanes.of_group(group)))

@@ -12,8 +12,8 @@
 //! a[t+1] = Σ0(a[t]) + Maj(a[t], a[t-1], a[t-2]) - a[t-3] + e[t+1]
 //! ```
 //!
-//! The half `a` runs two rounds behind, so that a vector holds `e[t]` and `a[t-2]`. Then each half finds its word of
-//! the other half in the vector before the latest, and no round waits for an exchange of lanes.
+//! The half `a` lags two rounds behind the half `e`, so that a vector holds `e[t]` and `a[t-2]`. The word that each
+//! half needs from the other half is then in the second most recent vector, so no round waits for a lane swap.
 
 use core::arch::x86_64::__m128i;
 
@@ -38,8 +38,8 @@ struct Avx512HashJob<'a> {
 /// `K[t] + W[t]` for each round `t` of eight blocks.
 type MessageSchedules = [[u32; 8]; 64];
 
-/// Six vectors, for `t` from -3 to 2. The half `e` is valid in the first four vectors, and the half `a` in the last
-/// four.
+/// The hash state as six vectors, where vector `t`, from -3 to 2, holds the words `e[t]` and `a[t-2]`. The `e` word is
+/// valid in the first four vectors, and the `a` word in the last four.
 type StateVectors = [__m128i; 6];
 
 impl WithSimd for Avx512HashJob<'_> {
@@ -87,12 +87,13 @@ fn schedule(simd: V3, message: &PaddedMessage<'_>, first: usize, schedules: &mut
     }
 }
 
-/// The state after the block whose schedule is in `lane`.
+/// Runs the SHA-256 compression function on the block whose message schedule is in `lane`, and returns the new state.
 #[inline(always)]
 fn compress(simd: V4, state: StateVectors, schedules: &MessageSchedules, lane: usize) -> StateVectors {
     let [fourth, third, second, first, with_b, with_a] = state;
     let mut last = [first, second, third, fourth];
-    // The half `a` has no rounds in the first two steps, and the half `e` none in the last two.
+    // Word `a` lags two rounds behind word `e`. So the first two steps compute only `e` and take `a` from the input
+    // state, and the last two steps compute only `a`.
     for (sums, given) in schedules.iter().zip([with_b, with_a]) {
         last = step(simd, last, sums[lane]);
         last[0] = simd.avx2._mm_blend_epi32::<0b10>(last[0], given);
@@ -111,7 +112,7 @@ fn compress(simd: V4, state: StateVectors, schedules: &MessageSchedules, lane: u
     changed
 }
 
-/// A round of both halves. Takes and returns the last four vectors, the latest first.
+/// Runs one SHA-256 round for both words, `e` and `a`. Takes and returns the last four state vectors, the latest first.
 #[inline(always)]
 fn step(simd: V4, [x, y, z, oldest]: [__m128i; 4], sum: u32) -> [__m128i; 4] {
     let sse2 = simd.sse2;
@@ -120,7 +121,7 @@ fn step(simd: V4, [x, y, z, oldest]: [__m128i; 4], sum: u32) -> [__m128i; 4] {
     let swapped = sse2._mm_shuffle_epi32::<0b11_10_00_01>(y);
     let signed = simd.ssse3._mm_sign_epi32(oldest, halves(1, u32::MAX));
     let earlier = add(add(signed, halves(sum, 0)), swapped);
-    // Maj(x, y, z) is Ch(x ^ z, y, z).
+    // Maj(x, y, z) equals Ch(x ^ z, y, z), so one Ch operation computes Ch for word `e` and Maj for word `a`.
     let chooser = avx512._mm_ternarylogic_epi32::<{ X ^ (Y & Z) }>(x, z, halves(0, u32::MAX));
     let choice = avx512._mm_ternarylogic_epi32::<{ (X & Y) | (!X & Z) }>(chooser, y, z);
     let sigma = avx512._mm_ternarylogic_epi32::<{ X ^ Y ^ Z }>(

@@ -15,13 +15,14 @@ use crate::sha256::standard::{MessageBlock, PaddedMessage, ROUNDS, STATE, next_w
 /// The vector instructions of a processor.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum SimdSupport {
-    /// Eight lanes.
+    /// AVX2, with eight lanes.
     Avx2(V3),
-    /// Sixteen lanes. Instructions for rotations and for logic with three inputs halve the work, also for eight lanes.
+    /// AVX-512, with sixteen lanes. Its rotate and ternary logic instructions halve the work, even if only eight lanes
+    /// are used.
     Avx512(V4),
 }
 
-/// How a processor hashes a message without lanes.
+/// How the processor hashes a single message, as the baseline for the multi-message SIMD code.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum ScalarHasher {
     InSoftware,
@@ -62,7 +63,8 @@ impl SimdSupport {
     pub(crate) fn of_group(self, messages: &[&[u8]]) -> Vec<Digest> {
         match self {
             Self::Avx2(avx2) => Simd::vectorize(avx2, SimdMessageBatch { vectors: avx2, avx2, messages }),
-            // The short vectors are faster, and don't lower the processor's clock as much.
+            // Use 256-bit vectors for up to eight messages: they are faster, and don't lower the processor's clock as
+            // much.
             Self::Avx512(avx512) if messages.len() <= V3::U32_LANES => {
                 Simd::vectorize(avx512, SimdMessageBatch { vectors: *avx512, avx2: *avx512, messages })
             }
@@ -73,7 +75,8 @@ impl SimdSupport {
     }
 }
 
-/// A group of messages to hash in `vectors`, using all instructions that the caller of [`WithSimd`] enables.
+/// A group of messages to hash with the vector width of `vectors`. The compiler may use all instructions that the
+/// caller of [`WithSimd`] enables.
 struct SimdMessageBatch<'a, S> {
     vectors: S,
     avx2: V3,
@@ -81,7 +84,7 @@ struct SimdMessageBatch<'a, S> {
 }
 
 impl<S: Simd> SimdMessageBatch<'_, S> {
-    /// The sixteen words of each lane's block.
+    /// Loads one message block per lane as sixteen vectors, where vector i holds word i of every block.
     #[inline(always)]
     fn words<'a>(&self, block: impl Fn(usize) -> &'a MessageBlock) -> [S::u32s; 16] {
         let mut words = [self.vectors.splat_u32s(0); 16];
@@ -116,7 +119,7 @@ impl<S: Simd> WithSimd for SimdMessageBatch<'_, S> {
             let (words, should_continue) = if number < shared {
                 (self.words(|lane| &wholes[lane][number]), simd.splat_u32s(u32::MAX))
             } else {
-                // The state of a finished message no longer changes.
+                // Mask out the lanes whose message has ended, so that their state no longer changes.
                 let mut should_continue = [zero];
                 let mut blocks = [&[0; 64]; V4::U32_LANES];
                 let lanes = blocks.iter_mut().zip(cast_slice_mut::<_, u32>(&mut should_continue));
@@ -143,7 +146,7 @@ impl<S: Simd> WithSimd for SimdMessageBatch<'_, S> {
     }
 }
 
-/// The values that a block of each message adds to its state.
+/// Runs the 64 rounds on one block per lane, and returns the values to add to the state.
 #[inline(always)]
 fn compress<S: Simd>(simd: S, state: [S::u32s; 8], mut words: [S::u32s; 16]) -> [S::u32s; 8] {
     let add = |one, other| simd.add_u32s(one, other);

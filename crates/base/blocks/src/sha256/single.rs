@@ -17,7 +17,8 @@ pub(crate) fn of(message: &[u8]) -> Digest {
     library::of(message)
 }
 
-/// A shorter message would leave most lanes of the schedule idle.
+/// Minimum message length for the AVX-512 implementation. It computes the schedules of eight blocks at once, so a
+/// shorter message would leave most lanes idle.
 const HALVES_BYTES_MIN: usize = 512;
 
 /// The AVX-512 implementation, if it is correct and the fastest on this processor. In a debug build, only `ring`'s

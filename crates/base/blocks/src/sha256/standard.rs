@@ -20,7 +20,7 @@ impl<'a> PaddedMessage<'a> {
         let (whole, rest) = message.as_chunks();
         let mut end = [[0; 64]; 2];
         let bytes = end.as_flattened_mut();
-        // The rest is shorter than a block.
+        // `rest` is shorter than a block, so it fits into the two final blocks together with the padding.
         bytes[..rest.len()].copy_from_slice(rest);
         bytes[rest.len()] = 0x80;
         let end_blocks = if rest.len() < 56 { 1 } else { 2 };
@@ -38,14 +38,15 @@ impl<'a> PaddedMessage<'a> {
     }
 }
 
-/// The sixteen big-endian words of eight blocks, each block in a lane.
+/// Loads eight message blocks as sixteen vectors of big-endian words, one block per lane.
 #[inline(always)]
 pub(super) fn transposed<'a>(simd: V3, block: impl Fn(usize) -> &'a MessageBlock) -> [__m256i; 16] {
     let avx2 = simd.avx2;
     let big_endian: __m256i = cast([[3_u8, 2, 1, 0, 7, 6, 5, 4, 11, 10, 9, 8, 15, 14, 13, 12]; 2]);
     let mut words = [big_endian; 16];
     for (quarter, words) in words.as_chunks_mut().0.iter_mut().enumerate() {
-        // The instructions below treat the halves of a vector separately, so a row has four words of two blocks.
+        // The AVX2 instructions below work on each 128-bit half separately, so each row holds four words from each of
+        // two blocks.
         let mut rows = [big_endian; 4];
         for (lane, row) in rows.iter_mut().enumerate() {
             let halves = [block(lane).as_chunks::<16>().0[quarter], block(lane + 4).as_chunks().0[quarter]];
@@ -89,11 +90,11 @@ pub(super) fn rotate<S: Simd>(simd: S, word: S::u32s, by: u32) -> S::u32s {
     simd.or_u32s(low, simd.wrapping_dyn_shl_u32s(word, simd.splat_u32s(32 - by)))
 }
 
-/// The first 32 bits of the fractional parts of the square roots of the first 8 primes.
+/// The initial hash value: the first 32 bits of the fractional parts of the square roots of the first 8 primes.
 pub(super) const STATE: [u32; 8] =
     [0x6a09e667, 0xbb67ae85, 0x3c6ef372, 0xa54ff53a, 0x510e527f, 0x9b05688c, 0x1f83d9ab, 0x5be0cd19];
 
-/// The first 32 bits of the fractional parts of the cube roots of the first 64 primes.
+/// The round constants: the first 32 bits of the fractional parts of the cube roots of the first 64 primes.
 pub(super) const ROUNDS: [[u32; 16]; 4] = [
     [
         0x428a2f98, 0x71374491, 0xb5c0fbcf, 0xe9b5dba5, 0x3956c25b, 0x59f111f1, 0x923f82a4, 0xab1c5ed5, 0xd807aa98,

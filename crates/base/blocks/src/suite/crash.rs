@@ -90,7 +90,7 @@ pub fn kill_and_check(
     Ok(survived)
 }
 
-/// The last report of a child about a block.
+/// The last operation that the child process reported for a block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ChildProcessBlockReport {
     Put,
@@ -108,7 +108,7 @@ fn run_until(
     let mut heard = 0;
     let mut line = String::new();
     let mut output = BufReader::new(output);
-    // A line without a newline was truncated by the kill, and its number may be incomplete.
+    // Ignore a final line without a newline: the kill truncated it, so its block number may be incomplete.
     while output.read_line(&mut line)? > 0 && line.ends_with('\n') {
         if let Some((n, last_report)) = parse(line.trim_end()) {
             acknowledged.insert(n, last_report);

@@ -21,7 +21,7 @@ impl DirectoryLogEngine {
     pub(crate) const ROCKSDB_RECORD_START: &[u8] = b"brlogdir";
     const ROCKSDB_WATERMARK_PREFIX: &str = "watermark-";
 
-    /// The text of the version record, up to the version.
+    /// The text that precedes the version number in this engine's `FORMAT` file.
     pub(crate) const fn prefix(self) -> &'static str {
         match self {
             Self::File => "blockraft-log-file ",
@@ -44,7 +44,7 @@ impl DirectoryLogEngine {
             }
     }
 
-    /// Whether `name` shows that a directory holds a log, of any engine.
+    /// Whether a file called `name` shows that its directory holds a log, of any engine.
     pub(crate) fn is_log_file(name: &str) -> bool {
         Self::File.owns(name) || Self::Redb.owns(name) || name.starts_with(Self::ROCKSDB_WATERMARK_PREFIX)
     }

@@ -1,4 +1,4 @@
-//! The version record, and the creation of a log.
+//! Reads and writes the version record (the file `FORMAT`), and creates new logs.
 
 use std::io;
 
@@ -42,7 +42,8 @@ pub fn open_format<E>(
     if latest < found {
         return Err(OpenDirectoryError::Newer { found });
     }
-    // Sync at every start, since the process that renamed the file may have been killed before this sync.
+    // Sync the directory on every open, since the process that renamed `FORMAT` into place may have been killed before
+    // syncing it.
     volume.sync()?;
     Ok(Ok(found))
 }
@@ -58,8 +59,8 @@ fn without_record(names: &[String], defect: &str) -> OpenDirectoryError {
 
 /// Raises the format version durably. From then on, releases that don't know it refuse the log.
 pub fn raise_format(volume: &dyn LogFileSystem, engine: DirectoryLogEngine, version: u32) -> io::Result<()> {
-    // The temporary name isn't `UNFINISHED`: if that file were left over, a log that has lost `FORMAT` would be created
-    // again.
+    // Don't use `UNFINISHED` as the temporary name. If that file were left over and `FORMAT` were lost, the log would
+    // look like an interrupted creation, and be replaced by an empty one.
     volume.create(RAISED, record(engine, version).as_bytes())?;
     volume.rename(RAISED, FORMAT)?;
     volume.sync()
@@ -103,7 +104,7 @@ pub(crate) fn is_of_other_engine(engine: DirectoryLogEngine, record: &[u8]) -> b
         || is_of(DirectoryLogEngine::Redb)
 }
 
-/// The version in a record, if it is one of `engine`.
+/// Parses the format version from the contents of a `FORMAT` file. `None` unless it is a valid record of `engine`.
 fn version(engine: DirectoryLogEngine, record: &[u8]) -> Option<u32> {
     str::from_utf8(record).ok()?.trim_end().strip_prefix(engine.prefix())?.parse().ok().filter(|version| *version != 0)
 }

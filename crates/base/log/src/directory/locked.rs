@@ -12,7 +12,7 @@ use crate::directory::volume::{LogFileHandle, LogFileSystem};
 /// A log's directory. Dropping it releases the lock.
 #[derive(Debug)]
 pub struct Directory {
-    /// Only on Unix, where `lock` is the directory itself.
+    /// An additional lock on the file `log.lock`. Only used on Unix, where `lock` is a handle to the directory itself.
     lock_file: Option<LockFile>,
     lock: File,
     _data: DataPathGuard,
@@ -20,8 +20,8 @@ pub struct Directory {
     reconcile: ReconcileFn,
 }
 
-/// `reconcile` of `blockraft-page-cache` for a whole file. The engines pass it in, so that this crate needn't depend on
-/// that one.
+/// A function that makes a whole file's cached contents match the disk: `reconcile` of `blockraft-page-cache`. The
+/// engines pass it in, so that this crate needn't depend on that one.
 pub type ReconcileFn = fn(&File) -> io::Result<()>;
 
 impl Directory {
@@ -39,7 +39,8 @@ impl Directory {
         if cfg!(unix) {
             directory.lock_file = LockFile::exclusive(&path.join(LOCK)).map_err(refusal)?;
         }
-        // Sync at every start, since the process that created the directory may have been killed before this sync.
+        // Sync the parent on every open, since the process that created the directory may have been killed before
+        // syncing it.
         sync_directory(&path.join(".."))?;
         Ok(directory)
     }
@@ -113,7 +114,7 @@ impl LogFileHandle for OpenFile {
         if let [part] = parts {
             return self.file.write_all_at(part, offset);
         }
-        // Readers don't use the cursor.
+        // Seeking is safe here: concurrent readers use positional reads, which don't use the file cursor.
         let mut file = &self.file;
         io::Seek::seek(&mut file, io::SeekFrom::Start(offset))?;
         IoSlice::advance_slices(&mut parts, 0);
@@ -128,7 +129,7 @@ impl LogFileHandle for OpenFile {
         Ok(())
     }
 
-    /// Readers move the cursor on Windows, so each write names its offset.
+    /// On Windows, concurrent reads move the file cursor, so each part is written at an explicit offset.
     #[cfg(windows)]
     fn write_at(&self, parts: &mut [IoSlice<'_>], mut offset: u64) -> io::Result<()> {
         for part in parts {

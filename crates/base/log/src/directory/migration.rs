@@ -24,18 +24,20 @@ pub fn open_or_migrate<Old: LogStore, New: LogStore>(
     open: impl Fn(&Path) -> Result<New, Cause>,
     open_old: impl FnOnce(&Path) -> Result<Old, Cause>,
 ) -> Result<New, Cause> {
-    // Without a version record, `open_old` might create an empty log, which would then replace the real one.
-    // `open` reports a record that is damaged or can't be read.
+    // Migrate only if `FORMAT` is a valid record of another engine. Without a record, `open_old` might create an empty
+    // log, which would then replace the real one. A damaged or unreadable record is reported by `open` below.
     if fs::read(path.join(FORMAT)).is_ok_and(|record| is_of_other_engine(engine, &record)) {
         let old = open_old(path).map_err(MigrationError::Open)?;
-        // The old log's lock keeps other processes out until the commit point. Without it, `old` is some other log.
+        // Check that `open_old` locked this directory; otherwise it opened some other log. That lock keeps other
+        // processes out until the migration commits.
         if !is_locked(path)? {
             return Err(MigrationError::OtherLog.into());
         }
         migrate(&old, path, engine, &open).map_err(MigrationError::Copy)?;
     }
     let log = open(path)?;
-    // Clean up at every start, since an earlier process may have been killed after the commit point.
+    // Remove the staging directory and the old engine's files on every open, since an earlier process may have been
+    // killed right after committing a migration.
     remove_all(path, |name| name == STAGING || engine.is_foreign(name))?;
     Ok(log)
 }
@@ -60,11 +62,11 @@ fn migrate<New: LogStore>(
     engine: DirectoryLogEngine,
     open: impl Fn(&Path) -> Result<New, Cause>,
 ) -> Result<(), Cause> {
-    // The old engine may have changed the log since an interrupted attempt.
+    // Discard what an interrupted migration left behind: the old engine may have changed the log since.
     remove_all(path, |name| name == STAGING || engine.owns(name))?;
     let staging = path.join(STAGING);
     let copied = open(&staging).and_then(|mut new| old.groups().into_iter().try_for_each(|id| copy(old, &mut new, id)));
-    // The old engine needs the space if the disk is full.
+    // Remove the partial copy on failure: if the disk is full, the old engine needs the space.
     copied.inspect_err(|_| drop(fs::remove_dir_all(&staging)))?;
     for name in names(&staging)?.iter().filter(|name| engine.owns(name)) {
         fs::rename(staging.join(name), path.join(name))?;

@@ -44,6 +44,7 @@ pub trait LogFileHandle: Debug + Send + Sync {
     /// Makes the content and the length durable.
     fn sync(&self) -> io::Result<()>;
 
-    /// Makes everything durable that can be read, even after a failed sync: see `blockraft-page-cache`.
+    /// Ensures that everything that can be read from the file is also durable, even after a failed sync: see
+    /// `blockraft-page-cache`.
     fn reconcile(&self) -> io::Result<()>;
 }

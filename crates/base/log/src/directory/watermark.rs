@@ -8,7 +8,8 @@ use crate::directory::engine::DirectoryLogEngine;
 use crate::directory::format::OpenDirectoryError;
 use crate::directory::volume::{LogFileHandle, LogFileSystem};
 
-/// A lower limit for the number of writes in a log. Without it, a damaged last write would look like a torn one.
+/// A lower bound on the number of writes that a log must contain, stored in a separate file. Without it, damage to the
+/// last acknowledged write would look like a harmless torn write.
 ///
 /// The file holds the number (8 bytes, little-endian) and its digest, within one sector.
 #[derive(Debug)]
@@ -38,18 +39,20 @@ impl WriteCountWatermark {
         Ok(Self { file, writes: writes.ok_or_else(|| OpenDirectoryError::Damaged("the watermark is corrupt".into()))? })
     }
 
-    /// Refuses a log that has fewer writes than were acknowledged. All `found` writes must be durable.
+    /// Checks `found`, the number of writes in the log, against the watermark: fewer writes than were acknowledged mean
+    /// damage. Otherwise raises the watermark to `found`, so all those writes must be durable.
     pub fn confirm(&mut self, found: u64) -> Result<(), OpenDirectoryError> {
         if found < self.writes {
             let loss = format!("{} transactions were acknowledged, but the log has only {found}", self.writes);
             return Err(OpenDirectoryError::Damaged(loss.into()));
         }
-        // The member will rely on every write that it finds, acknowledged or not.
+        // Raise the watermark to cover unacknowledged writes too: the member will rely on every write that it finds.
         self.raise(found, WatermarkSyncMode::Now)?;
         Ok(())
     }
 
-    /// Records that the log holds `writes` durable writes. Call it before each receipt. Returns the number of syncs.
+    /// Records that the log holds `writes` durable writes. Call it before acknowledging each write. Returns the number
+    /// of syncs performed, 0 or 1.
     pub fn raise(&mut self, writes: u64, urgency: WatermarkSyncMode) -> io::Result<u64> {
         self.file.write_at(&mut [IoSlice::new(&encode(writes))], 0)?;
         self.writes = writes;
@@ -64,9 +67,9 @@ impl WriteCountWatermark {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "only our own crates of the same version use it")]
 pub enum WatermarkSyncMode {
-    /// Before the receipt. This is needed for each new group, term or vote.
+    /// Sync before the write is acknowledged. This is required for each new group, term or vote.
     Now,
-    /// Within 32 writes.
+    /// The sync may be delayed, and happens within 32 writes.
     MayLag,
 }
 

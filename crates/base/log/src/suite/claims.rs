@@ -169,7 +169,8 @@ fn one_call_syncs_once_however_many_batches(directory: &dyn Directory) -> Result
     ok("persist", store.persist(batches))?;
     let after = store.totals();
     let syncs = after.syncs - before.syncs;
-    // A second sync is allowed for data that a store keeps outside the log, such as the end of each group.
+    // All batches must share one sync. A second sync is allowed for data that a store keeps outside the log, such as
+    // each group's last index.
     if syncs == 0 || syncs > 2 {
         return Err(format!("64 batches of 8 groups took {syncs} syncs"));
     }
@@ -453,7 +454,8 @@ fn a_lost_tail_is_told_until_it_is_made_good(directory: &dyn Directory) -> Resul
     directory.remember();
     let mut left = model.clone();
 
-    // The loss brings truncated entries back, and removes the entries written in their place.
+    // Truncate and append, then lose those writes: the truncated entries reappear, and the entries written in their
+    // place are gone.
     let mut store = directory.open();
     let mut batch = model.batch();
     model.vote(&mut batch, 7, Some(3));
@@ -509,7 +511,7 @@ fn a_lost_tail_is_told_until_it_is_made_good(directory: &dyn Directory) -> Resul
     later.check(directory.open().as_ref())
 }
 
-/// A batch with `count` more commands of the model's last term.
+/// Appends `count` commands to the model, in the term of its last entry, and returns them as a batch.
 fn filled(model: &mut ModelLog, count: u64) -> LogWriteBatch {
     let mut batch = model.batch();
     let term = model.last().position.term.0.max(1);
@@ -519,7 +521,7 @@ fn filled(model: &mut ModelLog, count: u64) -> LogWriteBatch {
     batch
 }
 
-/// An anchor from a different log.
+/// Returns an anchor that matches no entry of the test's log, like that of an installed snapshot.
 fn elsewhere() -> Anchor {
     let chain = blockraft_types::ChainDigest::from_bytes([0x5A; 16]);
     Anchor { position: Position { term: Term(30), index: LogIndex(1_000) }, chain }

@@ -4,7 +4,7 @@ use crate::store::LogStore;
 
 /// A location that keeps a log while no process has it open, such as a temporary directory or a simulated disk.
 pub trait Directory {
-    /// Opens the log like a starting process; empty at first.
+    /// Opens the log store as a newly started process would. The store is empty at the first call.
     ///
     /// The suite drops a store and its readers before the next call.
     fn open(&self) -> Box<dyn LogStore>;
@@ -14,13 +14,13 @@ pub trait Directory {
         PowerCutOutcome::Impossible
     }
 
-    /// Remembers the data on the disk, while no store is open.
+    /// Records the current disk contents, so that `lose_tail` can revert to them. Called while no store is open.
     fn remember(&self) {}
 
-    /// Reverts to the entries of the last `remember` call, like a disk that has ignored all syncs since then. Called
-    /// while no store is open.
+    /// Reverts the log's entries to their state at the last `remember` call, like a disk that has ignored all syncs
+    /// since then. Called while no store is open.
     ///
-    /// Data that a store keeps beside the entries, in order to notice such a loss, stays as it is.
+    /// Data that a store keeps separately from the entries, in order to detect such a loss, is not reverted.
     fn lose_tail(&self) -> TailLossSupport {
         TailLossSupport::Impossible
     }

@@ -1,4 +1,4 @@
-//! The suite's model of a group: writes valid batches and knows the log that a correct store must hold.
+//! The suite's model of one group's log: it generates valid batches, and tracks what a correct store must contain.
 
 use std::fmt::Debug;
 
@@ -75,7 +75,7 @@ impl ModelLog {
         self.entries.push(entry);
     }
 
-    /// The next entry, not appended yet.
+    /// Builds the entry that would come next in the log, without appending it.
     pub(super) fn next_entry(&self, term: u64, kind: EntryKind, body: &[u8]) -> Entry {
         let last = self.last();
         let position = Position { term: Term(term), index: last.position.index.next() };

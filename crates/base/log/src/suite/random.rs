@@ -1,4 +1,5 @@
-//! Random operations on several groups, compared with the model; a violation names the seed for a replay.
+//! Runs random operations on several groups and compares the store with the model. A failure reports the seed, so that
+//! it can be replayed.
 
 use blockraft_types::{LogIndex, Position, Term};
 
@@ -11,7 +12,7 @@ use crate::store::LogStore;
 
 pub(super) const CLAIM: &str = "random_operations_leave_what_a_plain_list_holds";
 
-/// Performs the operations of a seed, and checks every group after each operation.
+/// Runs the random operations generated from `seed`, and checks every group's log after each operation.
 pub(super) fn check(directory: &dyn Directory, seed: u64) -> Result<(), String> {
     operate(directory, seed).map_err(|what| format!("seed {seed}: {what}"))
 }
@@ -32,7 +33,7 @@ fn operate(directory: &dyn Directory, seed: u64) -> Result<(), String> {
             }
             1 => {
                 drop(store);
-                // Without a power cut, the store is just opened once more.
+                // If the directory can't simulate a power cut, this step only reopens the store.
                 let (PowerCutOutcome::Done | PowerCutOutcome::Impossible) = directory.cut_power();
                 store = directory.open();
             }

@@ -132,7 +132,7 @@ fn a_view_shows_all_of_a_batch_or_nothing(directory: &dyn Directory) -> Result<(
     let (done, is_done) = mpsc::channel::<()>();
     std::thread::scope(|scope| {
         let writer = scope.spawn(move || {
-            // Dropped on every exit from this closure, as the reader's signal to stop.
+            // Dropping `done`, however this closure exits, tells the reader thread to stop.
             let _done = done;
             for number in 0..CONCURRENT_BATCHES {
                 let value = number.to_string();
@@ -253,12 +253,12 @@ fn a_table_does_what_an_ordered_map_does(directory: &dyn Directory) -> Result<()
 struct TestRng(SplitMix64);
 
 impl TestRng {
-    /// A number below the given limit, which must be small.
+    /// Returns a random number below `bound`, which must be small.
     fn below(&mut self, bound: u64) -> usize {
         (self.0.next_u64() % bound) as usize
     }
 
-    /// A key from a set of 84 keys, including prefixes of other keys.
+    /// Returns a random key of one to three bytes. There are only 84 such keys, and some are prefixes of others.
     fn key(&mut self) -> Vec<u8> {
         let length = 1 + self.below(3);
         (0..length).map(|_| [0x00, 0x61, 0xfe, 0xff].get(self.below(4)).copied().unwrap_or_default()).collect()

@@ -37,7 +37,7 @@ impl Endpoint {
         Self { wiring, peer, attached, receivers }
     }
 
-    /// The identity of the endpoint.
+    /// The identity that this endpoint presents to its peers.
     #[must_use]
     pub const fn peer(&self) -> Peer {
         self.peer
@@ -85,7 +85,7 @@ impl Transport for Endpoint {
         true
     }
 
-    /// Both ends run in the same program, so they speak the same version.
+    /// Sets no limit on the wire version: both ends run in the same process, so they support the same versions.
     fn wire_version(&self, _peer: NodeId) -> u16 {
         u16::MAX
     }
@@ -101,7 +101,7 @@ impl Drop for Endpoint {
     }
 }
 
-/// A transfer in flight. Dropping it subtracts its bytes from the peer's status.
+/// A bulk transfer in flight. Dropping it subtracts its size from the bytes in flight that the peer's status reports.
 struct InFlightTransfer<'a> {
     endpoint: &'a Endpoint,
     target: NodeId,

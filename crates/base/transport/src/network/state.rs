@@ -21,7 +21,7 @@ use crate::status::PeerStatus;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SharedNetworkState(Arc<Mutex<NetworkState>>);
 
-// Each change leaves the state consistent, so it may be used after a panic.
+// Every mutation leaves the network state consistent, so the state stays usable after a panic.
 impl UnwindSafe for SharedNetworkState {}
 impl RefUnwindSafe for SharedNetworkState {}
 
@@ -34,7 +34,7 @@ pub(crate) struct NetworkState {
     apart: BTreeSet<(NodeId, NodeId)>,
 }
 
-/// An endpoint's receiving side, shared with the endpoint.
+/// The receive queues of an endpoint, shared between the network state and the endpoint.
 #[derive(Debug)]
 pub(crate) struct EndpointReceivers {
     pub(crate) control: Inbox,
@@ -60,12 +60,12 @@ struct AttachedEndpoint {
     receivers: Arc<EndpointReceivers>,
     policy: Option<Arc<dyn IdentityPolicy>>,
     ports: BTreeMap<NodeId, EndpointPeerState>,
-    /// The peers that refused the last dial because this node was removed. The network has no clock, so each send dials
-    /// them again.
+    /// The peers that refused this node's last dial because it was removed from the cluster. The network has no timers,
+    /// so every send dials these peers again.
     removed_by: BTreeSet<NodeId>,
 }
 
-/// The state of an endpoint for a single peer.
+/// The state that an endpoint keeps about one of its peers.
 #[derive(Debug, Default)]
 struct EndpointPeerState {
     address: Option<PeerAddress>,
@@ -145,7 +145,8 @@ impl NetworkState {
         if !wanted {
             self.hang_up(node, target);
         }
-        // After a hang-up, the other end dials again if it has an address.
+        // Try to connect even if the address was just removed: the other end dials again if it still has an address for
+        // this node.
         self.connect(node, target);
     }
 
@@ -182,7 +183,8 @@ impl NetworkState {
         sent
     }
 
-    /// The route of a bulk transfer of `bytes`, which counts as in flight until [`bulk_ended`](Self::bulk_ended).
+    /// Starts a bulk transfer of `bytes` and returns its route, or `None` if `target` isn't connected. The bytes count
+    /// as in flight until [`bulk_ended`](Self::bulk_ended).
     pub(crate) fn bulk_started(&mut self, node: NodeId, target: NodeId, bytes: u64) -> Option<BulkRoute> {
         let port = self.plugs.get_mut(&node)?.ports.get_mut(&target)?;
         let link = port.link.as_ref()?;

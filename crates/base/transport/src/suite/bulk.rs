@@ -16,7 +16,8 @@ use crate::suite::fixture::{Fixture, StartedTransport};
 use crate::suite::wait::{all, connected_pair, expect, peer, race, send, within};
 use crate::transport::Incoming;
 
-/// Fifty simultaneous transfers, with bodies from 0 bytes to half a mebibyte.
+/// Checks that fifty simultaneous transfers, with bodies from 0 bytes to half a mebibyte, arrive intact and with the
+/// right sender.
 pub async fn transfers_arrive_whole_and_under_their_senders_name(fixture: &impl Fixture) {
     let (one, two) = connected_pair(fixture).await;
     let transfers: Vec<Bulk> = (0..50).map(|number| patterned(number, number * number * 200)).collect();
@@ -44,7 +45,7 @@ pub async fn transfers_arrive_whole_and_under_their_senders_name(fixture: &impl 
     assert_eq!((status.bulk_bytes_in_flight, status.bulks_sent), (0, 50));
 }
 
-/// Header and body, with sizes one byte below, at and above the limit.
+/// Checks the size limits of a transfer's header and body, with sizes one byte below, at and one byte above each limit.
 pub async fn the_largest_transfer_arrives_and_one_byte_more_is_refused(fixture: &impl Fixture) {
     let (one, two) = connected_pair(fixture).await;
     let of = |header: usize, body: usize| Bulk { header: vec![7; header].into(), body: vec![9; body].into() };
@@ -72,7 +73,7 @@ pub async fn the_largest_transfer_arrives_and_one_byte_more_is_refused(fixture: 
     assert_eq!(body, Err(BulkError::BodyTooLarge { bytes: BULK_BODY_BYTES_MAX + 1 }));
 }
 
-/// The targets are an unknown node and the sender itself.
+/// Checks that a transfer to an unknown node, or to the sender itself, fails at once with `NotConnected`.
 pub async fn a_transfer_for_nobody_fails_at_once(fixture: &impl Fixture) {
     let (one, _two) = connected_pair(fixture).await;
     for nobody in [NodeId(1), NodeId(99)] {
@@ -81,8 +82,9 @@ pub async fn a_transfer_for_nobody_fails_at_once(fixture: &impl Fixture) {
     }
 }
 
-/// The sender offers twice the limit, and the receiver takes no transfers. At most the limit arrives, three hundred
-/// frames make their round trips meanwhile, and the lane works again as soon as transfers are taken.
+/// Checks backpressure while the receiver reads no transfers, and the sender offers twice the fixture's
+/// `bulk_unread_bytes_max`. No more than that limit may arrive, three hundred control frames must complete their round
+/// trips meanwhile, and the bulk lane must work again once the receiver reads.
 pub async fn an_unread_bulk_lane_is_bounded_and_delays_no_frame(fixture: &impl Fixture) {
     let (one, two) = connected_pair(fixture).await;
     let received_bytes = AtomicUsize::new(0);
@@ -104,7 +106,7 @@ pub async fn an_unread_bulk_lane_is_bounded_and_delays_no_frame(fixture: &impl F
     recovers(fixture, &one, &two).await;
 }
 
-/// Peer 1 takes no transfers; transfers from peer 2 to peer 3 continue.
+/// Checks that transfers from peer 2 to peer 3 continue while peer 1 reads none of the transfers that peer 2 sends it.
 pub async fn an_unread_bulk_lane_costs_other_peers_nothing(fixture: &impl Fixture) {
     let (one, two) = connected_pair(fixture).await;
     let three = fixture.start(peer(3, 1)).await;
@@ -125,7 +127,8 @@ pub async fn an_unread_bulk_lane_costs_other_peers_nothing(fixture: &impl Fixtur
     drop(one);
 }
 
-/// A hundred transfers are dropped at a hundred different moments.
+/// Cancels a hundred transfers at varying stages. Each must arrive completely or not at all, and must stop counting
+/// against the limit of bytes in flight.
 pub async fn a_dropped_transfer_arrives_whole_or_never_and_gives_its_credit_back(fixture: &impl Fixture) {
     let (one, two) = connected_pair(fixture).await;
     let transfer = |number| patterned(number, 300_000);
@@ -158,7 +161,8 @@ pub async fn a_dropped_transfer_arrives_whole_or_never_and_gives_its_credit_back
 
 type BoxFuture<'a> = Pin<Box<dyn Future<Output = ()> + Send + 'a>>;
 
-/// Sends twice the limit of unread bytes and counts the received bytes; returns only when all transfers were received.
+/// Sends twice the fixture's `bulk_unread_bytes_max` to `target`, and adds the size of each transfer that arrives to
+/// `received_bytes`. Returns only when all have arrived.
 async fn flood(fixture: &impl Fixture, source: &StartedTransport, target: NodeId, received_bytes: &AtomicUsize) {
     let transfers = 2 * fixture.bulk_unread_bytes_max() / (1 << 20);
     let mut tasks: Vec<BoxFuture<'_>> = Vec::new();
@@ -216,8 +220,8 @@ async fn drop_after_polls<T>(polls: usize, future: impl Future<Output = T>) {
 }
 
 fn patterned(number: usize, body_bytes: usize) -> Bulk {
-    // The period is prime, so that no two datagram-sized or page-sized pieces are equal. It is copied, because
-    // computing each byte would keep a transport's only thread busy for too long.
+    // The body repeats a pattern of prime length, so that neighbouring datagram-sized or page-sized pieces differ. The
+    // pattern is copied, because computing each byte would keep a transport's only thread busy for too long.
     let period: Vec<u8> = (0..251).map(|at| (at + number) as u8).collect();
     let mut body = period.repeat(body_bytes.div_ceil(period.len()));
     body.truncate(body_bytes);

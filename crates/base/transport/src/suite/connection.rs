@@ -12,7 +12,7 @@ use crate::suite::fixture::{Fixture, StartedTransport};
 use crate::suite::wait::{connected_pair, expect, next, peer, race, send, within};
 use crate::transport::Incoming;
 
-/// A connection, a frame and a disconnection, as events and in the status.
+/// Checks that connecting, sending a frame and disconnecting produce the right events and peer status.
 pub async fn events_alternate_and_name_the_peer(fixture: &impl Fixture) {
     let (one, two) = connected_pair(fixture).await;
     send(fixture, &two, NodeId(1), "hello".into()).await;
@@ -26,7 +26,7 @@ pub async fn events_alternate_and_name_the_peer(fixture: &impl Fixture) {
     assert_eq!(one.transport.send(NodeId(2), "gone?".into()), Err(SendError::NotConnected { peer: NodeId(2) }));
 }
 
-/// A node is closed and comes back with another boot nonce; the two nodes dial each other and connect.
+/// Checks that a node that restarts with a different boot nonce connects again, when both nodes dial each other.
 pub async fn a_restarted_peer_is_found_again_under_its_new_boot(fixture: &impl Fixture) {
     let (one, two) = connected_pair(fixture).await;
     within(fixture, "a close", two.transport.close()).await;
@@ -39,7 +39,8 @@ pub async fn a_restarted_peer_is_found_again_under_its_new_boot(fixture: &impl F
     exchange(fixture, &one, &two, peer(2, 2)).await;
 }
 
-/// The accepting end closes the connection, twice. The dialling end reconnects without another `set_peer`.
+/// Checks that the dialling node reconnects without another `set_peer` call after the accepting node closes the
+/// connection. The connection is closed twice.
 pub async fn a_connection_that_the_peer_closes_is_dialled_again(fixture: &impl Fixture) {
     let (one, two) = connected_pair(fixture).await;
     for _ in 0..2 {
@@ -50,7 +51,8 @@ pub async fn a_connection_that_the_peer_closes_is_dialled_again(fixture: &impl F
     }
 }
 
-/// A node is down long enough for dials to fail, and returns at its address. It dials nobody itself.
+/// Checks that failed dials are retried: a node is down long enough for dials to fail, then restarts at the same
+/// address without dialling anyone itself.
 ///
 /// Skipped unless the fixture implements [`Fixture::start_at_fixed_address`].
 pub async fn a_peer_that_restarts_at_the_same_address_is_dialled_again(fixture: &impl Fixture) {
@@ -70,7 +72,8 @@ pub async fn a_peer_that_restarts_at_the_same_address_is_dialled_again(fixture: 
     expect_redial(fixture, &one, &two, peer(1, 2)).await;
 }
 
-/// A second process of a node connects while the first process's connection still looks alive.
+/// Checks that a node's new process replaces the old process's connection at once, while that connection still looks
+/// alive.
 pub async fn a_new_connection_replaces_the_old_one_at_once(fixture: &impl Fixture) {
     let one = fixture.start(peer(1, 1)).await;
     let first = fixture.start(peer(2, 1)).await;
@@ -87,7 +90,7 @@ pub async fn a_new_connection_replaces_the_old_one_at_once(fixture: &impl Fixtur
     drop(first);
 }
 
-/// Two nodes dial each other at the same moment, and a single connection remains.
+/// Checks that exactly one connection remains when two nodes dial each other at the same moment.
 pub async fn peers_that_dial_each_other_settle_on_one_connection(fixture: &impl Fixture) {
     let one = fixture.start(peer(1, 1)).await;
     let two = fixture.start(peer(2, 1)).await;
@@ -95,7 +98,7 @@ pub async fn peers_that_dial_each_other_settle_on_one_connection(fixture: &impl 
     two.transport.set_peer(NodeId(1), Some(one.address.clone()));
     exchange(fixture, &one, &two, peer(2, 1)).await;
 
-    // The second dial may replace the first connection at any later time.
+    // Retry until the connection is stable, because the second dial may replace the first connection at any later time.
     within(fixture, "the peers settle on one connection", async {
         let mut attempt = 0;
         while !stays_connected(fixture, &one, &two, attempt).await {
@@ -106,7 +109,7 @@ pub async fn peers_that_dial_each_other_settle_on_one_connection(fixture: &impl 
     .await;
 }
 
-/// `set_peer(_, None)` ends the connection at the two ends, and the peer leaves the status.
+/// Checks that `set_peer(_, None)` closes the connection at both ends, and removes the peer from `peers`.
 pub async fn a_forgotten_peer_is_disconnected(fixture: &impl Fixture) {
     let (one, two) = connected_pair(fixture).await;
     two.transport.set_peer(NodeId(1), None);
@@ -116,7 +119,7 @@ pub async fn a_forgotten_peer_is_disconnected(fixture: &impl Fixture) {
     assert_eq!(two.transport.send(NodeId(1), "gone".into()), Err(SendError::NotConnected { peer: NodeId(1) }));
 }
 
-/// A transfer waits for an absent consumer; then the consumer's side closes.
+/// Checks that a transfer that is blocked because the receiver doesn't read fails when the receiver's transport closes.
 pub async fn a_transfer_under_way_fails_when_its_peer_closes(fixture: &impl Fixture) {
     let (one, two) = connected_pair(fixture).await;
     let body = vec![3; 1 << 20];
@@ -138,7 +141,8 @@ pub async fn a_transfer_under_way_fails_when_its_peer_closes(fixture: &impl Fixt
     assert!(gone.contains(&error), "found {error:?}");
 }
 
-/// All methods return after a close, even a second close, with unread frames and transfers left behind.
+/// Checks that all methods return promptly after `close`, including a second `close`, even if frames and transfers are
+/// still unread.
 pub async fn closing_is_prompt_and_final(fixture: &impl Fixture) {
     let (one, two) = connected_pair(fixture).await;
     for _ in 0..10 {
@@ -174,7 +178,8 @@ async fn expect_redial(fixture: &impl Fixture, one: &StartedTransport, two: &Sta
     race(connected, sending).await;
 }
 
-/// Sends from `two` to `one` until a frame arrives. Earlier events may only concern the node in `expected`.
+/// Sends frames from `two` to `one` until one arrives. Any connection events before it must be about the peer
+/// `expected`.
 async fn exchange(fixture: &impl Fixture, one: &StartedTransport, two: &StartedTransport, expected: Peer) {
     within(fixture, "a frame comes through", async {
         loop {

@@ -13,7 +13,8 @@ use crate::suite::fixture::Fixture;
 use crate::suite::wait::{all, connected_pair, expect, next, peer, send, within};
 use crate::transport::Incoming;
 
-/// A thousand frames of mixed sizes in each direction, all accepted by `send`.
+/// Checks that a thousand frames of mixed sizes in each direction, all accepted by `send`, arrive in order and exactly
+/// once.
 pub async fn frames_arrive_in_the_order_sent_and_once(fixture: &impl Fixture) {
     let (one, two) = connected_pair(fixture).await;
     let frame = |number: usize| Bytes::from(vec![number as u8; number * 7 % 3_000]);
@@ -33,8 +34,8 @@ pub async fn frames_arrive_in_the_order_sent_and_once(fixture: &impl Fixture) {
     all(tasks).await;
 }
 
-/// Frames that are empty, one byte below the limit or at the limit are carried. A frame one byte above is refused, and
-/// the connection still works.
+/// Checks that frames that are empty, one byte below the size limit or at the limit arrive. A frame one byte above the
+/// limit must be refused, and the connection must still work.
 pub async fn the_largest_frame_arrives_and_one_byte_more_is_refused(fixture: &impl Fixture) {
     let (one, two) = connected_pair(fixture).await;
     for bytes in [0, FRAME_BYTES_MAX - 1, FRAME_BYTES_MAX] {
@@ -48,7 +49,7 @@ pub async fn the_largest_frame_arrives_and_one_byte_more_is_refused(fixture: &im
     expect(fixture, &one, Incoming::Message { from: peer(2, 1), frame: "after".into() }).await;
 }
 
-/// The targets are an unknown node and the sender itself.
+/// Checks that a frame for an unknown node, or for the sender itself, is dropped at once.
 pub async fn a_frame_for_nobody_is_dropped_at_once(fixture: &impl Fixture) {
     let (one, _two) = connected_pair(fixture).await;
     for nobody in [NodeId(1), NodeId(99)] {
@@ -57,8 +58,8 @@ pub async fn a_frame_for_nobody_is_dropped_at_once(fixture: &impl Fixture) {
     }
 }
 
-/// Without a consumer, the queue fills within a bounded number of bytes, and all frames accepted by `send` arrive in
-/// order.
+/// Checks that the send queue fills up when the receiver doesn't read, and that all frames accepted by `send` still
+/// arrive in order.
 pub async fn a_full_queue_drops_and_what_it_took_arrives_in_order(fixture: &impl Fixture) {
     let (one, two) = connected_pair(fixture).await;
     let frame = |number: u32| {
@@ -84,7 +85,7 @@ pub async fn a_full_queue_drops_and_what_it_took_arrives_in_order(fixture: &impl
     assert!(status.iter().any(|status| status.node == NodeId(1) && status.frames_dropped > 0), "drops are counted");
 }
 
-/// A consumer that waits in a `select!` drops and repeats the call all the time.
+/// Checks that `receive` is cancel-safe. A consumer that waits in a `select!` cancels and repeats the call frequently.
 pub async fn a_dropped_receive_loses_nothing(fixture: &impl Fixture) {
     let (one, two) = connected_pair(fixture).await;
     for number in 0..100u32 {
@@ -102,5 +103,6 @@ async fn drop_after_one_poll<T>(future: impl Future<Output = T>) {
     assert!(pending, "nothing was sent yet");
 }
 
-/// 128 MiB in frames of 64 KiB: far beyond any reasonable queue limit.
+/// The maximum number of 64 KiB frames that a check sends to fill a queue: 128 MiB, far beyond any reasonable queue
+/// limit.
 const FLOOD_FRAMES_MAX: u32 = 2_048;

@@ -14,7 +14,7 @@ use crate::transport::Transport;
 pub trait Fixture: Send + Sync {
     /// Starts the transport of `peer` on an unused address.
     ///
-    /// The node may have a first transport already, closed or still running.
+    /// An earlier transport of the same node may exist, either closed or still running.
     async fn start(&self, peer: Peer) -> StartedTransport;
 
     /// Starts the transport of `peer` at the same address in every call. The previous one is closed by then.
@@ -24,10 +24,10 @@ pub trait Fixture: Send + Sync {
         None
     }
 
-    /// Sleeps. The suite has no clock of its own.
+    /// Sleeps for `time`. The fixture provides this because the suite doesn't depend on a runtime's timer.
     async fn sleep(&self, time: Duration);
 
-    /// The most bytes of a peer's transfers that the transport receives while `receive_bulk` isn't called.
+    /// The maximum bytes of one peer's transfers that the transport buffers while `receive_bulk` isn't called.
     fn bulk_unread_bytes_max(&self) -> usize {
         32 << 20
     }
@@ -38,6 +38,6 @@ pub trait Fixture: Send + Sync {
 pub struct StartedTransport {
     /// The transport.
     pub transport: Arc<dyn Transport>,
-    /// The address for other nodes.
+    /// The address at which other nodes dial this transport.
     pub address: PeerAddress,
 }

@@ -1,4 +1,4 @@
-//! Bounded waits, without a runtime.
+//! Helpers for the checks that wait with a timeout, without depending on an async runtime.
 
 use core::future::poll_fn;
 use core::pin::{Pin, pin};
@@ -13,7 +13,7 @@ use crate::send::SendError;
 use crate::suite::fixture::{Fixture, StartedTransport};
 use crate::transport::Incoming;
 
-/// A peer for checks; the incarnation follows from the id.
+/// Creates a peer identity for the checks, with an incarnation derived from `id`.
 pub(crate) fn peer(id: u64, boot: u64) -> Peer {
     Peer { node: NodeId(id), incarnation: Incarnation::from_bytes([id as u8; 16]), boot: BootNonce(boot) }
 }
@@ -28,12 +28,12 @@ pub(crate) async fn connected_pair(fixture: &impl Fixture) -> (StartedTransport,
     (one, two)
 }
 
-/// Takes the next event or frame, which has to be `expected`.
+/// Receives the next event or frame, and asserts that it equals `expected`.
 pub(crate) async fn expect(fixture: &impl Fixture, at: &StartedTransport, expected: Incoming) {
     assert_eq!(next(fixture, at).await, expected);
 }
 
-/// The next event or frame.
+/// Receives the next event or frame, and panics on timeout.
 pub(crate) async fn next(fixture: &impl Fixture, at: &StartedTransport) -> Incoming {
     within(fixture, "something arrives", at.transport.receive()).await.expect("nobody closed this transport")
 }
@@ -49,7 +49,7 @@ pub(crate) async fn send(fixture: &impl Fixture, from: &StartedTransport, to: No
     .await;
 }
 
-/// The future's value; panics with the expectation when the future takes too long.
+/// Awaits `future`. If it times out, panics with a message that includes `expected`.
 pub(crate) async fn within<T>(fixture: &impl Fixture, expected: &str, future: impl Future<Output = T>) -> T {
     let value = race(future, fixture.sleep(TEST_TIMEOUT)).await;
     value.unwrap_or_else(|| panic!("expected within {TEST_TIMEOUT:?}: {expected}"))
@@ -78,5 +78,5 @@ pub(crate) async fn all<'a>(tasks: impl IntoIterator<Item = Pin<Box<dyn Future<O
     .await;
 }
 
-/// Only turns a hang into a failure; a correct transport needs milliseconds.
+/// The timeout of each wait in the suite. It only turns a hang into a failure; a correct transport needs milliseconds.
 const TEST_TIMEOUT: Duration = Duration::from_secs(60);

@@ -25,7 +25,7 @@ impl FrameBudget {
         Ok(())
     }
 
-    /// Charges for a vector of `count` elements, before its allocation.
+    /// Deducts the memory of a vector of `count` elements from the budget. Call it before allocating the vector.
     pub(crate) fn charge_vec<T>(&mut self, count: usize) -> Result<(), DecodeError> {
         self.charge(count.saturating_mul(size_of::<T>()))
     }

@@ -17,7 +17,7 @@ pub enum WireMembershipChange {
     AddLearner {
         node: NodeId,
         incarnation: Incarnation,
-        /// Empty if there is no address.
+        /// The learner's address, or an empty string if none was given.
         #[serde(deserialize_with = "bounded::text::<_, ADDRESS_BYTES_MAX>")]
         address: String,
     },

@@ -27,13 +27,13 @@ use crate::frames::kind::{FrameKind, FrameLimits};
 /// An encoded frame, whose bodies are not copied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Frame {
-    /// Prelude and header.
+    /// The frame's fixed-size prelude, followed by its postcard header.
     pub head: Bytes,
     /// The raw bodies, in order.
     pub bodies: Vec<Bytes>,
 }
 
-/// The first [`PRELUDE_BYTES`] of a frame, checked.
+/// The validated first [`PRELUDE_BYTES`] of a frame, which give its kind and the lengths of its header and bodies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FramePrelude {
     kind: FrameKind,
@@ -45,7 +45,7 @@ pub struct FramePrelude {
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum EncodeError {
-    /// The header or the bodies are larger than the kind allows.
+    /// The header or the bodies exceed the size limits for this kind of frame.
     #[error("a {kind} frame with {header_bytes} header bytes and {body_bytes} body bytes is over its limit")]
     TooLarge {
         /// The kind of the frame.
@@ -58,11 +58,11 @@ pub enum EncodeError {
     /// The message has more elements than a receiver accepts.
     #[error("{found} {what} in one frame, at most {max} are allowed")]
     TooMany {
-        /// The kind of element.
+        /// The name of the elements, such as "messages", for the error text.
         what: &'static str,
         /// The number of elements.
         found: u64,
-        /// How many are allowed.
+        /// The maximum number of elements.
         max: u64,
     },
     /// No reader would accept the frame: decoding it would need more memory than 4 times its size plus 64 KiB.
@@ -73,7 +73,7 @@ pub enum EncodeError {
         /// How large the frame would be.
         frame_bytes: u64,
     },
-    /// The bodies don't match the header.
+    /// The number or the lengths of the bodies differ from what the header declares.
     #[error("the bodies do not match the header of the {kind} frame")]
     Bodies {
         /// The kind of the frame.
@@ -94,7 +94,7 @@ pub enum EncodeError {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum DecodeError {
-    /// The bytes end too early.
+    /// The input ends before the frame is complete.
     #[error("the frame needs {needed} bytes and has {found}")]
     Short {
         /// How many bytes were needed.
@@ -108,10 +108,10 @@ pub enum DecodeError {
         /// The bytes found instead of the magic number.
         found: [u8; 2],
     },
-    /// The kind is unknown to this release.
+    /// The frame's kind is unknown to this release.
     #[error("unknown frame kind {found}")]
     UnknownKind {
-        /// The number of the kind.
+        /// The kind number found in the frame.
         found: u8,
     },
     /// The frame is of a known kind, but not of the expected one.
@@ -122,7 +122,7 @@ pub enum DecodeError {
         /// The kind of the frame.
         found: FrameKind,
     },
-    /// This release doesn't read the version.
+    /// This release doesn't support the frame's format version.
     #[error("version {found} of {kind} frames is not supported, only version {supported} is")]
     Version {
         /// The kind of the frame.
@@ -132,7 +132,7 @@ pub enum DecodeError {
         /// The supported version.
         supported: u8,
     },
-    /// The prelude announces more than the kind allows.
+    /// The lengths declared in the frame's prelude exceed the size limits for this kind of frame.
     #[error("a {kind} frame with {header_bytes} header bytes and {body_bytes} body bytes is over its limit")]
     TooLarge {
         /// The kind of the frame.
@@ -142,15 +142,15 @@ pub enum DecodeError {
         /// The announced total length of the bodies.
         body_bytes: u32,
     },
-    /// More bytes than the prelude announces.
+    /// The input is longer than the frame length declared in the prelude.
     #[error("{bytes} trailing bytes after the {kind} frame")]
     Trailing {
         /// The kind of the frame.
         kind: FrameKind,
-        /// How many bytes too many.
+        /// The number of extra bytes.
         bytes: u64,
     },
-    /// The header is not postcard of the expected type.
+    /// The header isn't a valid postcard encoding of the expected type.
     #[error("can't decode the header of a {kind} frame")]
     Header {
         /// The kind of the frame.
@@ -164,7 +164,7 @@ pub enum DecodeError {
     HeaderTrailing {
         /// The kind of the frame.
         kind: FrameKind,
-        /// How many bytes too many.
+        /// The number of extra bytes.
         bytes: u64,
     },
     /// The lengths in the header don't add up to the length of the bodies.
@@ -176,11 +176,11 @@ pub enum DecodeError {
     /// More elements than a frame may hold.
     #[error("{found} {what} in one frame, at most {max} are allowed")]
     TooMany {
-        /// The kind of element.
+        /// The name of the elements, such as "messages", for the error text.
         what: &'static str,
-        /// How many were announced.
+        /// The number of elements that the frame declares.
         found: u64,
-        /// How many are allowed.
+        /// The maximum number of elements.
         max: u64,
     },
     /// The decoded value would take far more memory than the frame did.
@@ -200,9 +200,10 @@ impl Frame {
         self.head.len() + self.bodies.iter().map(Bytes::len).sum::<usize>()
     }
 
-    /// The frame in two parts, for [`decode_parts`]: prelude with header, and all bodies.
+    /// Splits the frame into the two parts that [`decode_parts`] takes: the prelude with the header, and the
+    /// concatenated bodies.
     ///
-    /// Copies if the frame has more than one body.
+    /// The bodies are copied if the frame has more than one body.
     #[must_use]
     pub fn into_parts(self) -> (Bytes, Bytes) {
         let tail = match self.bodies.as_slice() {
@@ -213,7 +214,7 @@ impl Frame {
         (self.head, tail)
     }
 
-    /// The frame in one piece, copied unless the bodies are empty.
+    /// Returns the frame as one contiguous buffer. This copies the bytes, unless the bodies are empty.
     #[must_use]
     pub fn into_contiguous(self) -> Bytes {
         if self.bodies.iter().all(Bytes::is_empty) {
@@ -282,7 +283,7 @@ impl FramePrelude {
     }
 }
 
-/// Writes a frame with `value` as header, also for crates with wire types of their own.
+/// Encodes a frame with `value` as its header. Other crates use this for their own message types.
 ///
 /// # Errors
 /// The value can't be serialised, or the frame would be over the limits of its kind.
@@ -329,7 +330,7 @@ pub fn decode_parts<T: DeserializeOwned>(kind: FrameKind, head: Bytes, tail: Byt
     Ok((value, opened.body))
 }
 
-/// The kind that a frame claims to be, for the choice of a decoder.
+/// Returns the kind declared in a frame's prelude, so that the caller can choose a decoder.
 ///
 /// # Errors
 /// The bytes don't begin like a frame.
@@ -340,7 +341,7 @@ pub fn kind(frame: &[u8]) -> Result<FrameKind, DecodeError> {
     FramePrelude::decode(*prelude).map(|prelude| prelude.kind())
 }
 
-/// The parts of a frame, with the header not yet read.
+/// A frame split into its header and its bodies, before the header is deserialised.
 pub(crate) struct FrameParts {
     pub(crate) header: Bytes,
     pub(crate) body: Bytes,
@@ -362,7 +363,7 @@ fn open_parts(expected: FrameKind, mut head: Bytes, tail: Bytes) -> Result<Frame
     Ok(FrameParts { header, body: tail })
 }
 
-/// The prelude of a frame of `frame_bytes` bytes that begins with `head`.
+/// Decodes and validates the prelude at the start of `head`. `frame_bytes` is the length of the entire frame.
 fn prelude_of(expected: FrameKind, head: &Bytes, frame_bytes: u64) -> Result<FramePrelude, DecodeError> {
     let Some(prelude) = head.first_chunk::<PRELUDE_BYTES>() else {
         return Err(DecodeError::Short { needed: PRELUDE_BYTES as u64, found: frame_bytes });
@@ -388,7 +389,7 @@ pub(crate) fn end_of_header(kind: FrameKind, reader: &HeaderReader<'_>) -> Resul
     }
 }
 
-/// A header writer that leaves space for the prelude.
+/// Creates a header writer whose buffer starts with space reserved for the frame's prelude.
 pub(crate) fn header_writer() -> HeaderWriter {
     HeaderWriter::behind(vec![0; PRELUDE_BYTES])
 }
@@ -400,7 +401,7 @@ pub(crate) fn seal(kind: FrameKind, header: HeaderWriter, bodies: Vec<Bytes>) ->
     if !fits(kind.limits(), header_bytes, body_bytes) {
         return Err(EncodeError::TooLarge { kind, header_bytes, body_bytes });
     }
-    // The limits are of type u32, so the lengths fit.
+    // The casts can't truncate: the lengths were just checked against limits of type `u32`.
     let prelude = FramePrelude { kind, header_bytes: header_bytes as u32, body_bytes: body_bytes as u32 };
     for (slot, byte) in head.iter_mut().zip(prelude.encode()) {
         *slot = byte;
@@ -408,7 +409,7 @@ pub(crate) fn seal(kind: FrameKind, header: HeaderWriter, bodies: Vec<Bytes>) ->
     Ok(Frame { head: head.into(), bodies })
 }
 
-/// Refuses to write more elements than a reader accepts.
+/// Fails if `found` exceeds `max`, so that no frame is written with more elements than a receiver accepts.
 pub fn at_most(what: &'static str, found: usize, max: usize) -> Result<(), EncodeError> {
     if found > max {
         return Err(EncodeError::TooMany { what, found: found as u64, max: max as u64 });

@@ -22,7 +22,7 @@ impl<'de> HeaderReader<'de> {
         Self { rest: header }
     }
 
-    /// The next value.
+    /// Deserialises the next value from the header.
     pub(crate) fn take<T: DeserializeOwned>(&mut self) -> Result<T, DeserializerError<UnexpectedEnd, Infallible>> {
         let mut deserializer = postcard::Deserializer::from_flavor(LengthHidingReader { rest: self.rest });
         let value = T::deserialize(&mut deserializer)?;
@@ -60,7 +60,8 @@ impl HeaderWriter {
     }
 }
 
-/// A source of bytes that never reveals the number of bytes left.
+/// A byte source for postcard that doesn't report how many bytes are left, which stops serde from preallocating by an
+/// untrusted length.
 struct LengthHidingReader<'de> {
     rest: &'de [u8],
 }
@@ -92,7 +93,7 @@ impl<'de> Flavor<'de> for LengthHidingReader<'de> {
     }
 }
 
-/// Cuts raw bodies off a frame's tail by the lengths in the header, without copying.
+/// Splits the bytes after a frame's header into the individual bodies, without copying.
 #[derive(Debug)]
 pub struct BodyReader {
     rest: Bytes,

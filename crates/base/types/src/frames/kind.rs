@@ -20,15 +20,15 @@ pub enum FrameKind {
 /// The size limits of a frame, checked before any allocation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FrameLimits {
-    /// Bytes of the postcard header.
+    /// The maximum size of the postcard header, in bytes.
     pub header_bytes_max: u32,
-    /// Bytes of the raw bodies.
+    /// The maximum total size of the raw bodies, in bytes.
     pub body_bytes_max: u32,
-    /// Bytes of prelude, header and bodies together.
+    /// The maximum size of the entire frame (prelude, header and bodies), in bytes.
     pub frame_bytes_max: u32,
 }
 
-/// The most bytes of a frame on the control lane: 4 MiB of entries, and 64 KiB for the other fields.
+/// The maximum size of a frame on the control lane: 4 MiB of log entries, and 64 KiB for the other fields.
 pub const CONTROL_FRAME_BYTES_MAX: u32 = 4 * MIB + 64 * KIB;
 
 /// The maximum total size of the bodies in a client or data plane frame: one block of the largest supported size.
@@ -38,7 +38,7 @@ impl FrameKind {
     /// All kinds, ordered by number.
     pub const ALL: [Self; 5] = [Self::Raft, Self::Node, Self::ClientRequest, Self::ClientResponse, Self::Exchange];
 
-    /// The number on the wire.
+    /// The number that identifies this kind in an encoded frame.
     #[must_use]
     pub const fn number(self) -> u8 {
         match self {
@@ -56,7 +56,7 @@ impl FrameKind {
         Self::ALL.into_iter().find(|kind| kind.number() == number)
     }
 
-    /// The only version that this release writes and reads.
+    /// The format version for this kind of frame. This release writes and reads no other.
     #[must_use]
     pub const fn version(self) -> u8 {
         match self {

@@ -4,9 +4,9 @@
 //! high-water mark: the term, vote and log index that they had reached before they restarted.
 //!
 //! Every request carries a [`RemoteRequestId`], which the response repeats, so a late response to a request from an
-//! earlier boot matches nothing. A forwarded batch names the leader's term and is refused in any other. So a delayed
-//! batch can't be proposed after its sender gave up and the cluster moved on. Commands and outcomes are encoded by the
-//! state machine, and the codec doesn't read them.
+//! earlier boot matches nothing. A forwarded batch includes the leader's term and is refused in any other term, so a
+//! delayed batch can't be proposed in a later term, after its sender has given up. Commands and outcomes are encoded by
+//! the state machine, and the codec doesn't read them.
 
 use alloc::vec::Vec;
 
@@ -33,18 +33,18 @@ pub enum NodeMessage {
     ChangeMembers(ChangeMembersRequest),
     /// The outcome of a membership change.
     ChangeMembersReply(ChangeMembersReply),
-    /// A request for the requester's own high-water mark, as the peer has seen it.
+    /// Asks a peer for the highest term, vote and log index that it has seen from the requester.
     Recall(HighWaterQuery),
-    /// The response with the requester's high-water mark.
+    /// The response with the highest term, vote and log index that the peer has seen from the requester.
     RecallReply(HighWaterReply),
 }
 
 /// Commands forwarded to the leader of a specific term.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ForwardRequest {
-    /// The group of the leader.
+    /// The Raft group that the commands are for.
     pub group: GroupId,
-    /// The ticket of the request.
+    /// The request's id, which the response repeats.
     pub ticket: RemoteRequestId,
     /// The leader's term: in another term the response is [`ProposalRejection::OtherTerm`].
     pub term: Term,
@@ -57,7 +57,7 @@ pub struct ForwardRequest {
 pub struct ForwardReply {
     /// The group of the request.
     pub group: GroupId,
-    /// The ticket of the request.
+    /// The id of the request that this responds to.
     pub ticket: RemoteRequestId,
     /// The outcome of the commands.
     pub result: ForwardResult,
@@ -75,7 +75,7 @@ pub enum ForwardResult {
     },
     /// The commands weren't appended to any log, and this request will never append them, so the requester may retry.
     NotProposed {
-        /// The reason.
+        /// Why the commands weren't proposed.
         reason: ProposalRejection,
         /// The leader, as far as the responding node knows.
         leader: Option<NodeId>,
@@ -89,7 +89,7 @@ pub enum ForwardResult {
 pub enum ProposalRejection {
     /// The receiving node isn't the leader.
     NotLeader,
-    /// The node is the leader, but of a different term than the request names.
+    /// The node is the leader, but in a different term than the one in the request.
     OtherTerm {
         /// The term of the responding leader.
         term: Term,
@@ -111,11 +111,12 @@ pub enum ProposalRejection {
 pub struct ReadIndex {
     /// The group to be read.
     pub group: GroupId,
-    /// The ticket of the request.
+    /// The request's id, which the response repeats.
     pub ticket: RemoteRequestId,
 }
 
-/// A follower's state after the read began, which it may attach to a [`ReadIndex`].
+/// A follower's term and applied index, sampled after a read began. The follower may attach them to its [`ReadIndex`]
+/// request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ReadRequesterState {
     /// The follower's term.
@@ -129,9 +130,9 @@ pub struct ReadRequesterState {
 pub struct ReadIndexReply {
     /// The group of the request.
     pub group: GroupId,
-    /// The ticket of the request.
+    /// The id of the request that this responds to.
     pub ticket: RemoteRequestId,
-    /// The result.
+    /// The read index, or why the node can't provide one.
     pub result: ReadIndexResult,
 }
 
@@ -154,12 +155,12 @@ pub enum ReadIndexResult {
     Overloaded,
 }
 
-/// A membership change for the leader to make. Every change is safe to repeat, so the request names no term.
+/// A membership change for the leader to make. Every change is safe to repeat, so the request includes no term.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChangeMembersRequest {
-    /// The group of the leader.
+    /// The Raft group whose membership is to change.
     pub group: GroupId,
-    /// The ticket of the request.
+    /// The request's id, which the response repeats.
     pub ticket: RemoteRequestId,
     /// The requested change.
     pub change: MembershipChange,
@@ -170,25 +171,25 @@ pub struct ChangeMembersRequest {
 pub struct ChangeMembersReply {
     /// The group of the request.
     pub group: GroupId,
-    /// The ticket of the request.
+    /// The id of the request that this responds to.
     pub ticket: RemoteRequestId,
-    /// The result.
+    /// The outcome of the requested change.
     pub result: ChangeMembersResult,
 }
 
 /// The result of a membership change at the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum ChangeMembersResult {
-    /// The members are as requested, and the membership is committed.
+    /// The committed membership is already as requested.
     AlreadySo,
     /// The change is in the log, but may still be rolled back: ask again for the outcome.
     Begun {
         /// The position of the change's first entry.
         position: Position,
     },
-    /// No change was begun.
+    /// The change was refused, and nothing was appended to the log.
     Refused(MembershipChangeRefusal),
-    /// The node asked is busy, stopping or lost, and the outcome is unknown. Ask again.
+    /// The outcome is unknown, because the node that was asked is busy, stopping or unreachable. Ask again.
     Unknown,
 }
 
@@ -196,12 +197,12 @@ pub enum ChangeMembersResult {
 /// before the two exchange any Raft message.
 ///
 /// Raft waits for the responses, because the requester may be running from a copy of its data directory, or on a disk
-/// that was rolled back. The ticket identifies the requester's boot.
+/// that was rolled back. The request id identifies the current run of the requester's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct HighWaterQuery {
     /// The group of the request.
     pub group: GroupId,
-    /// The ticket of the request.
+    /// The request's id, which the response repeats.
     pub ticket: RemoteRequestId,
 }
 
@@ -211,7 +212,7 @@ pub struct HighWaterQuery {
 pub struct HighWaterReply {
     /// The group of the request.
     pub group: GroupId,
-    /// The ticket of the request.
+    /// The id of the request that this responds to.
     pub ticket: RemoteRequestId,
     /// The highest term seen in the requester's messages.
     pub term: Term,
@@ -221,10 +222,10 @@ pub struct HighWaterReply {
     pub index: LogIndex,
 }
 
-/// Writes a frame.
+/// Encodes a message as a frame.
 ///
 /// # Errors
-/// A frame beyond [`CONTROL_FRAME_BYTES_MAX`](crate::frames::kind::CONTROL_FRAME_BYTES_MAX).
+/// The frame would exceed [`CONTROL_FRAME_BYTES_MAX`](crate::frames::kind::CONTROL_FRAME_BYTES_MAX).
 pub fn encode(message: &NodeMessage) -> Result<Bytes, EncodeError> {
     encode_frame(message).map(frame::Frame::into_contiguous)
 }
@@ -243,7 +244,7 @@ pub fn decode(frame: Bytes) -> Result<NodeMessage, DecodeError> {
     decode_with_state(frame).map(|(message, _)| message)
 }
 
-/// Writes a read index request with the requester's state.
+/// Encodes a read index request together with the requester's term and applied index.
 ///
 /// # Errors
 /// As [`encode`].

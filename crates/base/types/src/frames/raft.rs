@@ -1,8 +1,8 @@
 //! The encoding of consensus messages: many per frame, of one or of many groups.
 //!
-//! The entry heads of an AppendEntries are in the postcard header, directly after their message. The raw bodies follow
-//! in the order of their heads, and are decoded as slices of the frame. The codec compares only the lengths of bodies;
-//! the receiver checks each body against the *digest* in its head.
+//! The entry heads (metadata) of an AppendEntries are in the postcard header, directly after their message. The raw
+//! bodies follow in the order of their heads, and are decoded as slices of the frame. The codec compares only the
+//! lengths of bodies; the receiver checks each body against the *digest* in its head.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -22,7 +22,7 @@ use crate::message::{
 };
 use crate::{ChainDigest, GroupId, LogIndex, Membership, Message, Position, Term};
 
-/// A message of a group.
+/// A Raft message, with the group that it belongs to and the bodies of its entries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RaftMessage {
     /// The group of the message.
@@ -35,19 +35,19 @@ pub struct RaftMessage {
 }
 
 impl RaftMessage {
-    /// A message without entries.
+    /// Wraps a message that has no log entries, and so no bodies.
     #[must_use]
     pub const fn bare(group: GroupId, message: Message) -> Self {
         Self { group, message, bodies: Vec::new() }
     }
 }
 
-/// Writes a frame; every written frame can be read.
+/// Encodes messages as one frame. Any frame that this returns is within the limits that a receiver enforces.
 ///
 /// # Errors
-/// Bodies that don't fit their heads, more than [`MESSAGES_MAX`] messages or [`HEADS_MAX`] heads, a frame beyond
-/// [`CONTROL_FRAME_BYTES_MAX`](crate::frames::kind::CONTROL_FRAME_BYTES_MAX), or a frame that no reader would accept: the
-/// limit is about 90 small memberships in a row.
+/// Bodies whose lengths differ from those in their entries' heads, more than [`MESSAGES_MAX`] messages or [`HEADS_MAX`]
+/// heads, a frame beyond [`CONTROL_FRAME_BYTES_MAX`](crate::frames::kind::CONTROL_FRAME_BYTES_MAX), or a frame that
+/// would exceed a receiver's memory budget for decoding, as about 90 consecutive small membership entries do.
 pub fn encode(messages: &[RaftMessage]) -> Result<Bytes, EncodeError> {
     encode_frame(messages).map(Frame::into_contiguous)
 }
@@ -159,7 +159,8 @@ fn charge_head(head: &EntryMetadata, budget: &mut FrameBudget) -> Result<(), Dec
     }
 }
 
-/// A message as encoded in the header; an AppendEntries holds the number of its heads, which follow.
+/// A message as encoded in the header; for an AppendEntries it has only the number of entries, whose metadata follows
+/// the message.
 ///
 /// The order of the variants is part of the wire format and changes only with the version.
 #[derive(Serialize, Deserialize)]
@@ -246,8 +247,8 @@ fn counted(what: &'static str, found: u32, max: usize) -> Result<usize, DecodeEr
     Ok(found as usize)
 }
 
-/// An upper bound for the memory of a membership: a node of a `BTreeMap` holds 11 pairs and is at least half full,
-/// unless the map has a single node.
+/// Returns an upper bound on the memory that a decoded membership uses, in bytes. A `BTreeMap` node has space for 11
+/// pairs, and is at least half full unless it is the map's only node.
 fn membership_bytes(membership: &Membership) -> usize {
     let maps = [&membership.voters, &membership.outgoing, &membership.learners];
     let nodes: usize = maps.into_iter().map(|map| map.len().div_ceil(5)).sum();
@@ -259,7 +260,7 @@ fn membership_bytes(membership: &Membership) -> usize {
 /// The maximum number of messages in a frame.
 pub const MESSAGES_MAX: usize = 512;
 
-/// The maximum number of entry heads in a frame, summed over its messages.
+/// The maximum number of log entries in a frame, summed over its messages.
 pub const HEADS_MAX: usize = 8_192;
 
 /// The size of a `BTreeMap` node: 11 pairs of 24 bytes, a parent and two lengths. Counting every node as half full

@@ -116,7 +116,7 @@ impl DagLayoutArguments {
         });
         recipe.hash = self.hash;
         recipe.layout = if self.trickle { DagLayout::Trickle } else { DagLayout::Balanced };
-        // The nodes may have a lower limit, and then refuse the blocks.
+        // Allow chunks up to the largest supported block size. Nodes with a lower limit will refuse such blocks.
         recipe.set_chunker(self.chunker.as_deref().unwrap_or_default(), BLOCK_BYTES_MAX as usize)?;
         if let Some(links) = self.max_file_links {
             recipe.set_file_links(links)?;
@@ -130,7 +130,8 @@ impl DagLayoutArguments {
     }
 }
 
-/// Kubo reads `755` as a decimal number, and drops the bits above `0777`. Neither is what a user means.
+/// Parses an octal file mode, which needs a leading zero and must not exceed `0777`. This is stricter than Kubo, which
+/// reads `755` as a decimal number and drops the bits above `0777`; users intend neither.
 fn parse_mode(text: &str) -> Result<u32, &'static str> {
     let digits = text.strip_prefix("0o").or(text.strip_prefix('0'));
     let mode = digits.and_then(|digits| u32::from_str_radix(digits, 8).ok());

@@ -8,7 +8,8 @@ use blockraft_input::escape::escaped;
 use crate::exit::CommandError;
 use crate::output::Output;
 
-/// Refuses a root that is a symbolic link, since a site would serve the link's text. The root is the last entry.
+/// Fails if the uploaded root, which is the last of `entries`, is a symbolic link: a web site would serve the link's
+/// text instead of its target.
 pub(super) fn refuse_link(entries: &[AddedEntry]) -> Result<(), CommandError> {
     let Some(link) = entries.last().filter(|root| root.kind == EntryKind::Link) else { return Ok(()) };
     Err(CommandError::usage(format!("{} is a symbolic link, so the reference wasn't changed", shown(link)))

@@ -64,7 +64,7 @@ pub(super) async fn run(
     }
     let mut ids = repository.points().await.map_err(failed)?;
     let histories = repository.histories().await.map_err(failed)?;
-    // Only discarded states get the suffix `discarded` and the JSON field.
+    // Prints one backup or restore point. Only a discarded one gets the `discarded` suffix and JSON field.
     let line = |output: &mut Output, id: &str, text: &str, mut object: Value| {
         if !histories.is_discarded(id) {
             return output.line(text, || object);
@@ -103,7 +103,7 @@ pub(super) async fn run(
     Ok(if listing.unreadable.is_empty() { CliExitCode::Done } else { CliExitCode::Failed })
 }
 
-/// The remark that says whether a location is encrypted.
+/// Returns the sentence that tells the user whether the backup location is encrypted.
 pub(super) const fn encryption(repository: &Repository) -> &'static str {
     if repository.is_encrypted() { "This location is encrypted." } else { "This location is not encrypted." }
 }
@@ -117,10 +117,11 @@ pub(super) fn object(
     json!({ "id": id, "cluster": cluster, "formation": bootstrap_id, "time": time, "index": position.index.0, "blocks": blocks, "bytes": bytes, "lost_blocks": lost_blocks, "encrypted": repository.is_encrypted(), "has_keys": swarm_keys.is_some() })
 }
 
-/// Finds the root CIDs of pins. For an identity CID, the catalog has only a placeholder.
+/// Looks up the root CIDs of a backup's pins. For an identity CID the catalog stores only a placeholder, so the CID
+/// must be read from the backup's blocks.
 struct PinRootResolver<'a> {
     repository: &'a Repository,
-    /// Opened when the first placeholder is found.
+    /// Access to the backup's blocks; opened only when the first placeholder has to be resolved.
     blocks: Option<Arc<dyn BlockAccess>>,
 }
 
@@ -145,7 +146,7 @@ impl PinRootResolver<'_> {
     }
 }
 
-/// The CID, type, owner and name of each pin and reference.
+/// Returns the CID, type, owner and name of each pin and reference in one page of a backup's catalog.
 async fn entries(
     page: &DumpPage,
     roots: &mut PinRootResolver<'_>,

@@ -54,7 +54,8 @@ pub(super) async fn run(arguments: PruneArguments, output: &mut Output) -> Resul
     let before = if dry_run { None } else { ids(&repository).await };
     let pruned = if dry_run { repository.preview_prune(&retention).await } else { repository.prune(&retention).await };
     progress.finish();
-    // Backups are deleted before packs are rewritten, since the target may be full. So a failure can follow a removal.
+    // A failed prune may already have removed backups, so report which. Pruning deletes backups before it rewrites
+    // packs, since the target may be full.
     if let (Err(_), Some(before)) = (&pruned, before) {
         match ids(&repository).await {
             Some(left) => {
@@ -92,7 +93,8 @@ pub(super) async fn run(arguments: PruneArguments, output: &mut Output) -> Resul
                  find them with `backup ls`, and remove them with --remove",
             );
         }
-        // A restored cluster keeps its bootstrap id, so one such id with two cluster ids indicates a restore.
+        // Detect a restore: a restored cluster gets a new cluster id but keeps its bootstrap id, so look for one
+        // bootstrap id with two cluster ids.
         let clusters =
             BTreeSet::from_iter(backups.iter().filter_map(|backup| Some((backup.formation?, &backup.cluster))));
         let has_restore = clusters.iter().zip(clusters.iter().skip(1)).any(|(one, next)| one.0 == next.0);

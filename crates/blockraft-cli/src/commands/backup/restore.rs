@@ -130,7 +130,8 @@ async fn new_node(
     options.with_keys = arguments.with_keys;
     options.on_missing = search.on_missing;
     let mut restored = restore(&repository, &backup, dir, &options).await;
-    // Corrupted blocks are detected only when they are read.
+    // Corrupted blocks are detected only when they are read. If the restore hit damage, search for an intact state
+    // again, this time reading the blocks, and restore that state instead.
     search.reads_blocks = true;
     if restored.as_ref().is_err_and(|error| error.find_cause().is_some_and(BackupError::is_damage))
         && let Ok(intact) = state::choose(&repository, id, (&search, arguments.take_over), output).await
@@ -161,8 +162,8 @@ async fn new_node(
             missing.blocks
         ));
     }
-    // The original cluster may have stored a restore point, and then stopped, while the restore was reading the
-    // catalog.
+    // Warn if a newer state exists now: the original cluster may have stored a restore point, and then stopped, while
+    // the restore was reading the catalog.
     if arguments.take_over
         && repository.find(None).await.is_ok_and(|newest| newest.id != backup.id)
         && let Ok(Some(newest)) =
@@ -228,7 +229,7 @@ async fn new_node(
     Ok(CliExitCode::Done)
 }
 
-/// The things that no backup contains, each as its name in JSON and its remark.
+/// The items that no backup contains. Each pair has the item's name for JSON output, and the message for text output.
 const NOT_RESTORED: [(&str, &str); 2] = [
     ("local_settings", "Local settings aren't restored: copy blockraft.toml and the files that it names."),
     ("certificates", "The old clients' certificates aren't valid for the new cluster; see `blockraft client --help`."),

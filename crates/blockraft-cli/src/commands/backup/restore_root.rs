@@ -110,7 +110,7 @@ pub(super) async fn run(
     Ok(CliExitCode::Done)
 }
 
-/// Prints a pin, and returns its JSON.
+/// Reports the outcome of restoring one pin to the user, and returns the same as JSON.
 fn report(pin: &RestoredPin, outcome: PinOutcome, output: &Output) -> Value {
     let owner = pin.owner.as_ref().map(Owner::as_str);
     let name = &pin.options.name;

@@ -1,4 +1,5 @@
-//! Chooses the state for `blockraft backup restore --data`, and reports which states were skipped.
+//! Chooses the backup or restore point for `blockraft backup restore --data`, and reports which damaged ones were
+//! skipped.
 
 use blockraft_server::backup::repository::{
     BackupError, BackupManifest, IntactBackupSearchOptions, NewestIntactState, Repository,
@@ -6,9 +7,11 @@ use blockraft_server::backup::repository::{
 
 use crate::output::Output;
 
-/// The backup `id`. Without an id: the newest backup, or the newest intact state in a cluster's prefix.
+/// Chooses what to restore: the backup `id` if given, otherwise the newest backup, or the newest intact checkpoint or
+/// restore point in a cluster's prefix.
 ///
-/// One lost block can rule out months of states. A takeover changes the prefix, so it leaves that choice to the operator.
+/// One lost block can make months of them unusable. A takeover modifies the prefix, so it fails instead of skipping
+/// those that lack blocks, and the operator must choose an id.
 pub(super) async fn choose(
     repository: &Repository,
     id: Option<&str>,

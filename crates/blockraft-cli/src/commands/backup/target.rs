@@ -63,10 +63,10 @@ impl BackupTargetArgument {
         Self { target, access }
     }
 
-    /// As [`located`](Self::located), with a warning if the cluster has left that prefix.
+    /// Like [`located`](Self::located), but warns if the cluster has begun a move from that prefix to another location.
     pub(super) async fn for_reading(self, output: &Output) -> Result<Self, CommandError> {
         let found = self.located(output).await?;
-        // Errors are ignored, because the states can be read without the move notice.
+        // Ignore errors: the move notice is needed only for a warning, and the backups can be read without it.
         let moved = found.repository(output, None).await?.moved_to().await.unwrap_or_default();
         let own = found.split().map(|(above, name)| format!("{above}/{name}"));
         if let Some(address) = moved.filter(|address| own.as_ref() != Some(address)) {
@@ -79,12 +79,12 @@ impl BackupTargetArgument {
         Ok(found)
     }
 
-    /// The location to read from: the target itself, or its only cluster prefix if the target has no backups.
+    /// Finds the location to read from: the target itself or, if it has no backups, the only cluster prefix below it.
     async fn located(self, output: &Output) -> Result<Self, CommandError> {
         let repository = self.repository(output, None).await?;
         let failure = |error| self.failure(&error);
         let Some(name) = repository.find_cluster_prefix().await.map_err(failure)? else {
-            // The backups can be read without this hint.
+            // Point the user to the cluster prefixes below the target. Errors are ignored, because this is only a hint.
             for (name, id) in repository.cluster_prefixes().await.unwrap_or_default() {
                 let prefix = self.below(&name);
                 output.warn(format_args!("{prefix} has checkpoints up to {id}; specify that prefix to use them"));
@@ -97,7 +97,8 @@ impl BackupTargetArgument {
         Ok(Self { target, ..self })
     }
 
-    /// Splits a cluster's prefix into the parent address, in the form that the nodes need, and the last name.
+    /// Splits the address of a cluster's prefix into its parent address, normalised as the nodes expect it, and its
+    /// last path segment.
     pub(super) fn split(&self) -> Option<(String, String)> {
         let mut address = self.target.to_string();
         if !self.target.is_bucket() {
@@ -128,7 +129,8 @@ impl BackupTargetArgument {
             bar.as_ref().map_or_else(warn, |bar| bar.suspend(warn));
         });
         let open = |key| Repository::new(Arc::clone(&store)).with_outage_retry(outage_retry.clone()).with_key(key);
-        // Keys are tried from last to first. A new location accepts any key, so it gets the last one.
+        // Try the encryption keys from last to first. A new backup location accepts any key, so it is encrypted with
+        // the last one.
         let mut keys = self.encryption_keys(output)?.to_vec();
         loop {
             match open(keys.pop()).await {
@@ -159,7 +161,7 @@ impl BackupTargetArgument {
         Ok(self.access.settings.get_or_init(|| Box::new(settings)))
     }
 
-    /// The id of the last backup or restore point up to `time`.
+    /// Returns the id of the newest backup or restore point saved at or before `time`, in seconds since 1970.
     pub(super) async fn id_at(&self, time: u64, output: &Output) -> Result<String, CommandError> {
         let repository = self.repository(output, None).await?;
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
@@ -250,8 +252,8 @@ fn read_keys(file: &Path, output: &Output) -> Result<Vec<EncryptionKey>, Command
     };
     let text = File::open(file).and_then(|file| blockraft_input::text::read(file, KEY_FILE_BYTES_MAX));
     let keys = EncryptionKey::parse_all(&text.map_err(|error| failed(&error))?).map_err(|error| failed(&error))?;
-    // An exposed key file causes only a warning, since an error would stop scheduled backups. Pipes aren't checked,
-    // because they can be read only once.
+    // Only warn if other users can access the key file, since an error would stop scheduled backups. Pipes aren't
+    // checked, because they can be read only once.
     if file.metadata().is_ok_and(|found| found.is_file())
         && let Err(error @ ReadSecretError::Exposed { .. }) = read_secret(file)
     {
@@ -260,19 +262,19 @@ fn read_keys(file: &Path, output: &Output) -> Result<Vec<EncryptionKey>, Command
     Ok(keys)
 }
 
-/// A date as seconds since 1970.
+/// Parses a date into seconds since 1970.
 pub(super) fn parse_time(text: &str) -> Result<u64, String> {
     let (seconds, _) = blockraft_input::date::parse(text).map_err(|error| error.to_string())?;
     Ok(seconds.try_into().unwrap_or(0))
 }
 
-/// Strips the stray characters that lists and clipboards add around an id.
+/// Parses a backup id, after stripping the stray characters that come with copying it from a list or a clipboard.
 pub(crate) fn parse_id(text: &str) -> Result<String, String> {
     let id = value::clean(text);
     if id.is_empty() { Err("`blockraft backup ls` lists the ids".to_owned()) } else { Ok(id.to_owned()) }
 }
 
-/// How far the time of a state may be ahead of this machine's clock without a warning.
+/// How far a backup's timestamp may be ahead of this machine's clock before the user is warned.
 const CLOCK_SKEW_MAX: Duration = Duration::from_mins(5);
 
 const KEY_FILE_BYTES_MAX: u64 = 64 << 10;

@@ -1,4 +1,4 @@
-//! Finds the bottleneck of puts from the times of their stages.
+//! Finds the bottleneck of puts from the latencies that the nodes report for each stage of a put.
 
 use core::fmt;
 use core::time::Duration;
@@ -7,13 +7,13 @@ use std::collections::BTreeMap;
 use blockraft_client::Histogram;
 use blockraft_types::NodeId;
 
-/// The times of a node's stages, by name.
+/// One node's latency histogram for each stage of a put, by stage name.
 pub(super) type NodeTimes = BTreeMap<String, Histogram>;
 
 /// The part of the system that takes most of a put's time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Bottleneck {
-    /// Most of the time passes outside of the nodes.
+    /// Most of a put's time is spent outside the nodes: in the client, or on the network to it.
     Client,
     /// Hashing the blocks at the nodes that receive them.
     Hash,
@@ -23,9 +23,9 @@ pub(super) enum Bottleneck {
     BlockDisk(NodeId),
     /// The disk with a node's log.
     LogDisk(NodeId),
-    /// Copying the bytes to the other nodes.
+    /// Copying the blocks' bytes to the other nodes.
     Copies,
-    /// Replicating the entry to the other nodes, and applying it.
+    /// Replicating the put's log entry to the other nodes, and applying it.
     Entry,
 }
 
@@ -45,7 +45,8 @@ impl fmt::Display for Bottleneck {
     }
 }
 
-/// Finds the bottleneck, given the median time `put` of a put at the client. `None` if the nodes report no times.
+/// Finds the bottleneck, given the median put latency `put` that the client measured. Returns `None` if the nodes
+/// report no latencies.
 pub(super) fn bottleneck(
     put: Duration,
     leader: Option<NodeId>,
@@ -57,7 +58,8 @@ pub(super) fn bottleneck(
         medians.sort_unstable();
         medians
     };
-    // A node that got only a client's first puts says nothing about the median put.
+    // Ignore nodes that received very few puts, such as only a client's first ones: their latencies don't represent the
+    // median put.
     let puts_at = |node: &NodeId| nodes.get(node).and_then(|stages| stages.get("put")).map_or(0, Histogram::count);
     let puts_min = nodes.keys().map(puts_at).max()? / PUTS_RATIO_MAX;
     let longest_of =
@@ -67,8 +69,8 @@ pub(super) fn bottleneck(
     }
     let stages = ["hash", "room", "copies", "entry"].into_iter().filter_map(|stage| Some((longest_of(stage)?, stage)));
     let (longest, stage) = stages.max()?;
-    // A put waits for the leader's disk, and for the fastest disks that make a majority. If a write takes at least half
-    // of a stage, the stage waits for the disk.
+    // A put waits for the leader's disk, and for the fastest disks that form a majority. Blame the slowest of these if
+    // its write takes at least half of the longest stage.
     let disk = |write: &str| {
         let writes = of_stage(write);
         let majority = writes.get(nodes.len() / 2);

@@ -12,10 +12,10 @@ use parking_lot::Mutex;
 use rand::Rng;
 use tokio::task::JoinSet;
 
-/// The load of a measurement.
+/// The parameters of the load that one benchmark run generates.
 #[derive(Debug)]
 pub(super) struct BenchLoad {
-    /// Assigned to the tasks round-robin.
+    /// The clients, which are assigned to the concurrent tasks round-robin.
     pub(super) clients: Vec<Client>,
     pub(super) tasks: usize,
     pub(super) block_bytes: usize,
@@ -38,13 +38,13 @@ pub(super) struct BenchResult {
     pub(super) operation: BenchOperation,
     pub(super) block_bytes: usize,
     pub(super) failed: u64,
-    /// The times of the successful operations.
+    /// The latencies of the successful operations.
     pub(super) times: LatencyHistogram,
     /// The duration of the measurement.
     pub(super) took: Duration,
 }
 
-/// A histogram of times in steps of 5 %, small even for millions of times.
+/// A latency histogram whose buckets grow in steps of 5 %, so that it stays small even for millions of samples.
 #[derive(Clone, Debug, Default)]
 pub(super) struct LatencyHistogram {
     count: u64,
@@ -66,7 +66,7 @@ struct BenchState {
 }
 
 impl BenchLoad {
-    /// Puts blocks, and returns the names of all blocks that may be present now.
+    /// Runs the put benchmark. Returns its result, and the multihashes of all blocks that may now be stored.
     pub(super) async fn put(&self) -> (BenchResult, Vec<Multihash>) {
         let material = Arc::new(BlockGenerator::new(self.block_bytes));
         let names = Arc::new(Mutex::new(Vec::new()));
@@ -76,7 +76,8 @@ impl BenchLoad {
             let begun = Arc::clone(&begun);
             async move {
                 let block = material.block(number);
-                // A failed put may have been committed.
+                // Record the block before sending it, so that it is cleaned up even after an error: a failed put may
+                // still have been committed.
                 begun.lock().push(*block.multihash());
                 let started = Instant::now();
                 client.put(block).await.ok().map(|_| started.elapsed())
@@ -87,7 +88,7 @@ impl BenchLoad {
         (measured, names)
     }
 
-    /// Gets the named blocks, over and over.
+    /// Runs the get benchmark, cycling through the blocks with these multihashes.
     pub(super) async fn get(&self, names: &[Multihash]) -> BenchResult {
         let names: Arc<[Multihash]> = names.into();
         let count = if names.is_empty() { 0 } else { u64::MAX };
@@ -150,7 +151,7 @@ impl LatencyHistogram {
         *self.steps.entry(micros.log(STEP).ceil() as u32).or_default() += 1;
     }
 
-    /// The time within which this share of the operations ended, rounded up by at most 5 %; zero without operations.
+    /// Returns the latency at the quantile `share` (0 to 1), rounded up by at most 5 %; zero if the histogram is empty.
     pub(super) fn quantile(&self, share: f64) -> Duration {
         let wanted = (self.count as f64 * share).ceil() as u64;
         let mut seen = 0;
@@ -171,7 +172,8 @@ impl BlockGenerator {
 
     fn block(&self, number: u64) -> Block {
         let mut bytes = self.bytes.clone();
-        // The bytes after the number are random, and differ from other runs.
+        // Write `number` over the first bytes to make the block unique in this run. The remaining random bytes
+        // distinguish it from the blocks of other runs.
         for (byte, digit) in bytes.iter_mut().zip(number.to_le_bytes()) {
             *byte = digit;
         }
@@ -179,7 +181,8 @@ impl BlockGenerator {
     }
 }
 
-/// Enough space for a block's number, and for enough random bytes to differ from the blocks of all other runs.
+/// The minimum block size in bytes: enough for the block's number, and for enough random bytes to differ from the
+/// blocks of all other runs.
 pub(super) const BLOCK_BYTES_MIN: usize = 32;
 
 const STEP: f64 = 1.05;

@@ -1,4 +1,4 @@
-//! The status of the bucket in words and in JSON.
+//! Formats the status of the cluster's bucket as text and as JSON.
 
 use std::time::UNIX_EPOCH;
 
@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::size::human;
 use crate::span;
 
-/// The full status, as reported by `node`.
+/// Formats the full bucket status that `node` reported, as text.
 pub(super) fn text(node: NodeId, status: &BucketStatus) -> String {
     if status.phase == BucketPhase::None {
         return match status.folder.as_str() {
@@ -38,7 +38,7 @@ pub(super) fn text(node: NodeId, status: &BucketStatus) -> String {
     lines.join("\n")
 }
 
-/// A one-line summary.
+/// Formats the bucket status as one line.
 pub(crate) fn summary(status: &BucketStatus) -> String {
     let cold = human(status.cold_bytes);
     let backlog = human(status.backlog_bytes);
@@ -46,7 +46,7 @@ pub(crate) fn summary(status: &BucketStatus) -> String {
     format!("bucket {}: {}, {cold} in packs, {backlog} backlog, {checkpoint}", escaped(&status.folder), phase(status))
 }
 
-/// Warnings and advice for the operator.
+/// Returns a warning, with advice for the operator, for each problem in the bucket status.
 pub(crate) fn problems(status: &BucketStatus) -> Vec<String> {
     let members = status.members.iter().filter_map(|member| {
         Some(format!("node {} has trouble with the bucket: {}", member.node, escaped(member.trouble.as_ref()?)))
@@ -128,7 +128,8 @@ const fn is_purging(status: &BucketStatus) -> bool {
 fn checkpoints(status: &BucketStatus) -> String {
     let since = match (status.has_changed, is_checkpointing(status)) {
         (true, _) => ", with changes since",
-        // The leader also requests a checkpoint when it finds the newest one damaged.
+        // Don't say "up to date" while a checkpoint is under way without changes: the leader also requests one when it
+        // finds the newest one damaged.
         (false, true) => "",
         (false, false) => ", up to date",
     };
@@ -146,7 +147,7 @@ fn ago(time: u64) -> String {
     }
 }
 
-/// The seconds by which `time` is in the future, unless clock skew explains them.
+/// Returns how many seconds `time` is in the future, or `None` if that is within the tolerated clock skew.
 fn ahead(time: u64) -> Option<u64> {
     time.checked_sub(now()).filter(|seconds| *seconds > SKEW_SECONDS_MAX)
 }
@@ -179,7 +180,8 @@ fn local(status: &BucketStatus) -> String {
 
 fn reads(traffic: &BucketTraffic) -> String {
     let BucketTraffic { reads, cold_reads, cache_hits, failed_reads, .. } = *traffic;
-    // The node's internal reads may be cold too, so `remote` can exceed `reads`.
+    // Reads from the bucket include the node's internal reads, which `reads` doesn't count, so `remote` can exceed
+    // `reads`.
     let remote = cold_reads.saturating_add(failed_reads);
     let all = reads.max(remote);
     if all == 0 {
@@ -201,7 +203,8 @@ fn requests(traffic: &BucketTraffic) -> String {
 pub(super) const DAMAGE_ADVICE: &str = "restore the objects that the log events `pack_damaged` and `pack_missing` name, or store \
 the blocks again that `blockraft scrub` lists";
 
-/// The same limit as in the alert `BlockraftBucketTimeInFuture`.
+/// The maximum number of seconds that a timestamp may be in the future without a warning. The alert
+/// `BlockraftBucketTimeInFuture` uses the same limit.
 const SKEW_SECONDS_MAX: u64 = 300;
 
 const CLOCK: &str = "saved states are dated in the future: check the clocks of the members and of this machine, and \

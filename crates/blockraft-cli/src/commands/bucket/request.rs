@@ -7,7 +7,8 @@ use blockraft_types::NodeId;
 
 use crate::exit::{CliExitCode, CommandError, of_unavailable};
 
-/// Returns the node that responded, and the bucket's status after the request.
+/// Sends a bucket operation to the cluster. Returns the node that responded, and the bucket's status after the
+/// operation.
 pub(super) async fn ask(
     client: &Client,
     attempt: &str,

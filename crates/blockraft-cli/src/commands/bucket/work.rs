@@ -36,7 +36,7 @@ pub(super) enum BucketWork {
 enum BucketWorkState {
     UnderWay,
     Done,
-    /// Why the work will never be done.
+    /// The work was cancelled or can no longer finish, for this reason.
     Ended(&'static str),
 }
 
@@ -112,14 +112,16 @@ impl BucketWork {
     /// The current state of the work. `begun` is the response to the request that started it.
     fn state(self, begun: &BucketStatus, now: &BucketStatus) -> BucketWorkState {
         match self {
-            // After a takeover or a move, a completed detach also changes the reported prefix.
+            // Check for a completed detach before comparing the prefixes: after a takeover or a move, completing it
+            // also changes the reported prefix.
             Self::Detach if now.phase == BucketPhase::None => BucketWorkState::Done,
             _ if now.folder != begun.folder => BucketWorkState::Ended("the cluster now uses a different bucket"),
             Self::Detach => match now.phase {
                 BucketPhase::Detaching => BucketWorkState::UnderWay,
                 _ => BucketWorkState::Ended("`blockraft bucket attach` has cancelled it"),
             },
-            // A detach resets all counters to zero, possibly before the response to the request is sent.
+            // Check for a detach before comparing the counters: it resets them all to zero, possibly even in `begun`,
+            // which would look like completion.
             _ if now.phase == BucketPhase::None => BucketWorkState::Ended("the bucket was detached"),
             Self::Checkpoint if begun.checkpoint_wanted <= now.checkpoint_done => BucketWorkState::Done,
             Self::Purge if begun.purge_wanted <= now.purge_done => BucketWorkState::Done,

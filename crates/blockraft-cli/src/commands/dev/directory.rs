@@ -13,7 +13,8 @@ use crate::exit::{CliExitCode, CommandError};
 use crate::local_http::{API_PORT, GATEWAY_PORT, HttpPorts, PortArguments, successive};
 use crate::output::Output;
 
-/// Returns a lock that keeps a second `dev` out, and the data directories of the nodes.
+/// Opens the local cluster's directory, creating the cluster if necessary. Returns a lock that prevents a second
+/// `blockraft dev` from using it, and the nodes' data directories.
 pub(super) fn open(
     dir: &Path,
     base_port: Option<u16>,
@@ -59,8 +60,8 @@ fn create(dir: &Path, base_port: Option<u16>, http: PortArguments, output: &Outp
     http.write(&formed)
 }
 
-/// Chooses the first of a range of free ports, one for each node. Kubo has the same default ports, and may well be
-/// running on this machine.
+/// Finds consecutive free ports, one for each node, and returns the first. The default ports may be taken, since Kubo
+/// uses the same ones and may be running on this machine.
 fn choose(
     flag: &str,
     given: Option<u16>,
@@ -77,7 +78,7 @@ fn choose(
     Ok(other)
 }
 
-/// Refuses a port option that would have no effect, because the cluster exists.
+/// Fails if a port option differs from the existing cluster's setting, since port options apply only to a new cluster.
 fn check_unchanged(dir: &Path, key: &str, port: u16) -> Result<(), CommandError> {
     let report = Server::builder(dir.join("node-1")).read_settings();
     let report = report.map_err(|error| CommandError::failed("reading the settings of node 1", &error))?;

@@ -19,7 +19,7 @@ pub(super) struct NodeProcess {
     child: Child,
     /// The node stops when this pipe closes, so it doesn't outlive a parent that was killed.
     stdin: Option<ChildStdin>,
-    /// The length of the log file before this start.
+    /// The length of the node's log file before this process started: the offset at which its output begins.
     log_start: u64,
 }
 
@@ -44,7 +44,8 @@ impl NodeProcess {
         let log_start = log.metadata()?.len();
         let mut command = Command::new(std::env::current_exe()?);
         command.args(["serve", "--json", "--stop-with-stdin", "--data"]).arg(Path::new(".").join(data_dir));
-        // In the terminal's process group, Ctrl-C would reach the node twice, and a second signal skips the clean stop.
+        // Give the node its own process group. In the terminal's group, Ctrl-C would reach it both directly and through
+        // this process, and a second signal skips the clean shutdown.
         let mut child = command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(log).spawn()?;
         if let Some(pid) = child.id() {
             fs::write(data_dir.with_extension("pid"), format!("{pid}\n"))?;
@@ -65,7 +66,7 @@ impl NodeProcess {
         Err(self.failure().await)
     }
 
-    /// Waits until the process has exited, and describes how.
+    /// Waits until the process has exited, and returns a message with its exit status and the path of its log file.
     async fn exited(&mut self) -> String {
         let status = self.child.wait().await.map_or_else(|error| error.to_string(), |status| status.to_string());
         let _already_removed = fs::remove_file(self.data_dir.with_extension("pid"));
@@ -77,7 +78,8 @@ impl NodeProcess {
         let was_running = matches!(self.child.try_wait(), Ok(None));
         self.stdin = None;
         self.exited().await;
-        // A node that has only just started has no signal handler yet, and so exits without a code.
+        // An exit without a code isn't a failure: it happens if the node has only just started, and has no signal
+        // handler yet.
         match self.child.wait().await.map(|status| status.code()) {
             Ok(Some(1..)) if was_running => Err(self.failure().await),
             _ => Ok(()),
@@ -89,7 +91,7 @@ impl NodeProcess {
         self.stop().await
     }
 
-    /// Waits until the process has exited, and returns its own error.
+    /// Waits until the process has exited, and returns an error that includes the last error message in its log.
     pub(super) async fn failure(&mut self) -> CommandError {
         let mut message = self.exited().await;
         if let Some((_, error)) = self.log_tail().unwrap_or_default().rsplit_once("\nerror: ") {
@@ -102,7 +104,7 @@ impl NodeProcess {
         CommandError::new(if is_removed { CliExitCode::Removed } else { CliExitCode::Failed }, message).hint(hint)
     }
 
-    /// The last lines that this process has logged, after a line break.
+    /// Returns the end of this process's log output, with a newline prepended so that every line follows one.
     fn log_tail(&self) -> io::Result<String> {
         let (mut log, mut tail) = (File::open(self.log())?, vec![b'\n']);
         log.seek(SeekFrom::Start(log.metadata()?.len().saturating_sub(TAIL_BYTES).max(self.log_start)))?;

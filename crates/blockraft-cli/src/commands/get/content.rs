@@ -61,7 +61,8 @@ pub(super) async fn write(
     let shown = path.to_string();
     let attempt = format!("getting {}", escaped(&shown));
     let root = resolve(access, path).await.map_err(|error| file_failure(&attempt, &error))?;
-    // A resumed download counts only the bytes that it writes, and their total is unknown.
+    // Show no total when resuming a download: progress counts only newly written bytes, and it is unknown how many
+    // remain.
     let shows_total = TransferProgress::is_visible(output.format()) && !(resumes && to.try_exists().unwrap_or(true));
     let total = if shows_total { total_bytes(access, &root).await } else { None };
     let progress = TransferProgress::new(total, output.format());
@@ -113,19 +114,21 @@ fn report(path: &str, to: &str, files: u64, bytes: u64, output: &mut Output) -> 
     }
 }
 
-/// The size that a root block claims for its content. The download itself reports errors.
+/// Returns the content size that the root block declares, for the progress bar. Returns `None` on errors, which the
+/// download itself reports.
 async fn total_bytes(access: &ClientWithConsistency, root: &Cid) -> Option<u64> {
     let name = *root.multihash().filter(|_| root.codec() == Codec::DAG_PB)?;
     let block = access.get_blocks(&[name]).await.ok()?.pop()??;
     claimed_bytes(&UnixFsNode::read(root, block.bytes()).ok()?)
 }
 
-/// For a directory, the result includes the blocks that hold links, so it is somewhat high.
+/// Returns the size in bytes that a UnixFS node declares. For a directory this is an overestimate, since it includes
+/// the blocks that only contain links.
 fn claimed_bytes(node: &UnixFsNode) -> Option<u64> {
     node.message.file_size.or_else(|| node.links.iter().try_fold(0_u64, |sum, link| sum.checked_add(link.size?)))
 }
 
-/// Whether the remaining entries would fail in the same way.
+/// Whether the error means that the disk is full or read-only, so that writing the remaining entries would fail too.
 fn is_disk_unusable(error: &RestoreError) -> bool {
     let kinds = [io::ErrorKind::StorageFull, io::ErrorKind::QuotaExceeded, io::ErrorKind::ReadOnlyFilesystem];
     matches!(error, RestoreError::Write { source, .. } if kinds.contains(&source.kind()))
@@ -133,7 +136,7 @@ fn is_disk_unusable(error: &RestoreError) -> bool {
 
 /// The error for a failure to write the file or directory `name` to `target`.
 pub(super) fn failure(target: &Path, name: &Path, error: &RestoreError) -> CommandError {
-    // The temporary copy next to the target has been removed, so entries are named by their final paths.
+    // Report an entry's path under `target`, not under the temporary copy next to it, which has already been removed.
     let attempt = |path: &Path| {
         let path: PathBuf = target.iter().chain(path.iter().skip(target.iter().count())).collect();
         format!("writing {}", escaped(path.display()))
@@ -161,7 +164,8 @@ pub(super) fn failure(target: &Path, name: &Path, error: &RestoreError) -> Comma
     }
 }
 
-/// The last name of a path: never `.` or `..`, and without `/`. A path without names is named by the CID.
+/// Returns the default output name for a content path: its last segment, or the root CID if it has no segments. The
+/// result is never `.` or `..`, and contains no `/`.
 pub(super) fn last_name(path: &ContentPath) -> PathBuf {
     use std::ffi::OsStr;
     use std::os::unix::ffi::OsStrExt;

@@ -14,7 +14,8 @@ use crate::commands::pin::is_kept_whole;
 use crate::exit::{CliExitCode, of_dag};
 use crate::output::Output;
 
-/// The first stored block, if the file has no roots. The bytes that were read go to `front`.
+/// Returns the CID of the CAR file's first block that isn't an identity CID, or `None` if the file has roots. All bytes
+/// read from `file` are appended to `front`, so that the import can still use them.
 pub(super) async fn sample(
     file: &mut (impl AsyncRead + Unpin),
     options: CarOptions,
@@ -34,7 +35,7 @@ pub(super) async fn sample(
                 front.extend_from_slice(&piece);
                 decoder.push(piece);
             }
-            // The import will hit the same error, and report it.
+            // Ignore the decoding error here: the import will hit the same error, and report it.
             Err(_) => break,
         }
     }
@@ -52,7 +53,8 @@ pub(super) async fn check(
         return CliExitCode::Done;
     }
     for root in roots {
-        // The command pins all roots again, and then reports failures.
+        // Ignore errors other than an unreachable cluster: the command pins all roots again later, and reports failures
+        // then.
         let pinned = client.pin_set().add(root, &PinOptions::default()).await;
         if pinned.is_err_and(|error| of_dag(&error) == CliExitCode::Unreachable) {
             return CliExitCode::Unreachable;

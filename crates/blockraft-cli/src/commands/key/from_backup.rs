@@ -33,14 +33,15 @@ pub(super) struct KeyFromBackupArguments {
 pub(super) struct BackedUpKey {
     /// The key's name, or `former-node-N` for a peer key, as after `backup restore --with-keys`.
     pub(super) name: String,
-    /// The IPNS name.
+    /// The IPNS name derived from the key.
     pub(super) id: String,
     pub(super) private: PrivateKey,
     is_peer_key: bool,
 }
 
 impl KeyFromBackupArguments {
-    /// The keys with the name or IPNS name `only`, or all keys. Those of newer backups come first.
+    /// Reads the backed-up keys whose name or IPNS name is `only`, or all keys if that is `None`. Keys from newer
+    /// backups come first.
     pub(super) async fn read(&self, only: Option<&str>, output: &Output) -> Result<Vec<BackedUpKey>, CommandError> {
         let target = self.backup.clone().ok_or_else(|| CommandError::usage("specify a key file or --backup"))?;
         let target = BackupTargetArgument::new(target, self.access.clone());
@@ -69,7 +70,8 @@ impl KeyFromBackupArguments {
 
     /// The chosen backup and its keys. Without --id, earlier backups supply the keys that the newest is missing.
     async fn keys_in(&self, repository: &Repository) -> Result<(BackupManifest, Vec<SwarmKey>), BackupError> {
-        // This fails unless the backups belong to a single history.
+        // Without --id, this fails if the location has backups from more than one cluster history, so the keys merged
+        // below all come from the same one.
         let newest = repository.find(self.id.as_deref()).await?;
         let mut keys = repository.swarm_keys(&newest).await?;
         if self.id.is_none() {

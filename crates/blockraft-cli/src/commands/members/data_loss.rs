@@ -14,7 +14,7 @@ pub(super) struct DataLossArguments {
 impl DataLossArguments {
     pub(super) const REFUSE: Self = Self { accept_data_loss: false };
 
-    /// Requests the change once.
+    /// Sends the membership change request once, accepting data loss if the user passed the option.
     pub(super) async fn request(
         self,
         client: &Client,

@@ -1,4 +1,4 @@
-//! The expiry of pins, as users type it.
+//! Parses the pin expiry that a user types, and converts it to a time on the cluster's clock.
 
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
@@ -13,7 +13,7 @@ use crate::span;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Expiry {
     Never,
-    /// Milliseconds since 1970.
+    /// Expires at this time, in milliseconds since 1970.
     At(u64),
     After(Duration),
 }
@@ -21,9 +21,9 @@ pub(crate) enum Expiry {
 /// An expiry time, measured by the cluster's clock.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ExpiryDeadline {
-    /// Milliseconds since 1970.
+    /// The expiry time, in milliseconds since 1970.
     pub(crate) time: u64,
-    /// The cluster's time at `asked`.
+    /// The cluster's clock reading, in milliseconds since 1970, at the local instant `asked`.
     start: u64,
     asked: Instant,
 }
@@ -65,7 +65,7 @@ fn parse_at(text: &str, now: Duration) -> Result<Expiry, String> {
     }
     let (time, lifetime) = match (date::parse(text), duration::parse(text)) {
         (Ok((seconds, nanoseconds)), _) => (Duration::new(u64::try_from(seconds).unwrap_or(0), nanoseconds), None),
-        // A number alone may mean a year, days or a Unix time.
+        // Require a unit on durations, because a bare number could mean a year, days or a Unix time.
         (_, Ok(span)) if text.trim().ends_with(char::is_alphabetic) => (now.saturating_add(span), Some(span)),
         (_, Err(error))
             if text.trim().starts_with(char::is_numeric)
@@ -84,7 +84,7 @@ fn parse_at(text: &str, now: Duration) -> Result<Expiry, String> {
         .ok_or_else(|| "the time is beyond the year 9999; write never".to_owned())
 }
 
-/// Says when a pin expires, so that a wrong unit is noticed.
+/// Returns a message that says when a pin expires, so that the user notices a mistyped time unit.
 pub(crate) fn told(cid: &Cid, deadline: ExpiryDeadline) -> String {
     let left = deadline.left();
     let time = deadline.time;

@@ -1,4 +1,4 @@
-//! `blockraft pin add --fetch`, and the fetches in `pin ls CID`.
+//! Implements `blockraft pin add --fetch`, and describes the state of fetches for `pin ls CID`.
 
 use std::cell::Cell;
 use std::time::{Duration, Instant};
@@ -21,7 +21,8 @@ use crate::output::Output;
 use crate::reachability::MemberReachability;
 use crate::swarm_failure::exit_of;
 
-/// Sends all pin requests, and then follows their fetches. Each result is printed as soon as it is known.
+/// Sends a pin request for each root, and then waits for the cluster to fetch the missing blocks. Each result is
+/// printed as soon as it is known.
 pub(super) async fn add(
     client: &Client,
     pins: &PinSet,
@@ -38,7 +39,8 @@ pub(super) async fn add(
         FetchContinuesNotice { options, owner, unfinished: Cell::new(0), output: Output::new(output.format()) };
     let mut cids = core::pin::pin!(reachability.while_reachable(roots));
     while let Some(cid) = cids.next().await {
-        // A pin request that gets no response may still have been accepted.
+        // Count this request as unfinished before sending it: even without a response, the cluster may accept it and
+        // start fetching.
         notice.unfinished.set(placed.len() + 1);
         let ordered =
             BlockCounter::new(output.format()).of_pin(client, cid, pins.add_or_fetch(cid, options, origins)).await;
@@ -84,7 +86,7 @@ pub(super) async fn add(
 /// Displays the progress of the fetches.
 struct FetchProgressDisplay<'a> {
     tally: BlockCounter,
-    /// The blocks and bytes of all followed pins.
+    /// The number of blocks and bytes pinned so far, summed over all pins being watched.
     totals: Cell<(u64, u64)>,
     notice: FetchContinuesNotice<'a>,
 }
@@ -120,7 +122,7 @@ struct FetchContinuesNotice<'a> {
     options: &'a PinOptions,
     owner: Option<&'a Owner>,
     unfinished: Cell<usize>,
-    /// Used only for standard error.
+    /// A separate output handle, used only to print the notice to standard error.
     output: Output,
 }
 
@@ -149,7 +151,8 @@ fn advice(options: &PinOptions, owner: Option<&Owner>) -> String {
     format!("fetching continues in the cluster: `{list}` shows a fetch, and `{}` cancels it", remove.operand("CID"))
 }
 
-/// The fetch of an incomplete pin, as a sentence and as JSON. `None` without a fetch, and if the node can't tell.
+/// Describes the state of an incomplete pin's fetch, as a sentence and as JSON. Returns `None` if no fetch is running
+/// or has failed, or if the node can't report its state.
 pub(super) async fn describe(client: &Client, root: &Cid, extent: PinExtent, name: &str) -> Option<(String, Value)> {
     let options = PinOptions::new(extent).named(name);
     let status = client.pin_set().fetch_status_of(root, &options).await.ok()?;
@@ -173,7 +176,8 @@ fn sentence(status: &FetchStatus) -> Option<String> {
     Some(parts.join("; "))
 }
 
-/// Checks the form of an origin. The node checks the rest, if it has to fetch.
+/// Checks that an origin (a peer to fetch from) looks like a multiaddress. The node validates it fully if it has to
+/// fetch.
 pub(super) fn parse_origin(text: &str) -> Result<String, String> {
     let text = value::clean(text);
     match text.starts_with('/') && ["/p2p/", "/ipfs/", "/http"].iter().any(|part| text.contains(part)) {
@@ -185,10 +189,12 @@ pub(super) fn parse_origin(text: &str) -> Result<String, String> {
 const NO_ORIGIN: &str = "expected an address with a peer id, such as /ip4/192.0.2.7/tcp/4001/p2p/12D3KooW…, or that of a \
     gateway, such as /dns4/example.org/tcp/443/https";
 
-/// The maximum number of fetches that are polled in turn. The others continue without being polled.
+/// The maximum number of fetches whose status is polled at the same time. The other fetches continue without being
+/// polled.
 const FOLLOWED_MAX: usize = 32;
 
-/// After this time without progress, a fetch counts as stuck even if it has no peers to ask.
+/// After this time without progress, the user is warned that a fetch is stuck, even if the node has no peers to ask for
+/// the blocks.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ pub(super) fn print_heading(output: &mut Output) -> Result<(), CommandError> {
     output.line(columns(["CID", "TYPE", "OWNER", "SIZE", "AGE", "EXPIRES", "STATE", "NAME"]), || json!(null))
 }
 
-/// `now` is in seconds since 1970.
+/// Prints one pin as a line of `pin ls --long`. `now` is the current time in seconds since 1970.
 pub(super) fn print(pin: &PinRow, now: u64, output: &mut Output) -> Result<(), CommandError> {
     let cid = pin.cid.to_string();
     let extent = extent_name(pin.extent);
@@ -39,7 +39,7 @@ pub(super) fn print(pin: &PinRow, now: u64, output: &mut Output) -> Result<(), C
     })
 }
 
-/// The widths are fixed, since the lines are printed as they come.
+/// Formats the cells as one table row. Column widths are fixed, because rows are printed before all pins are known.
 fn columns([cid, extent, owner, size, age, expires, state, name]: [&str; 8]) -> String {
     let line = format!("{cid:59}  {extent:9}  {owner:10}  {size:>10}  {age:>10}  {expires:>13}  {state:7}  {name}");
     line.trim_end().to_owned()

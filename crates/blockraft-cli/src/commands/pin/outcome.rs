@@ -8,7 +8,8 @@ use serde_json::json;
 use crate::exit::{CliExitCode, CommandError};
 use crate::output::{Output, OutputFormat};
 
-/// Prints the word for a success, or the text of a failure. Returns the root's exit code.
+/// Prints the outcome for one root: the status word in `result`, or its error message. Returns the exit code for that
+/// root.
 pub(super) fn print_outcome(
     cid: &Cid,
     extent: PinExtent,

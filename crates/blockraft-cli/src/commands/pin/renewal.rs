@@ -18,7 +18,8 @@ pub(super) fn is_overdue(pin: &PinRow, now: ClusterTime) -> bool {
     pin.expires.is_some_and(|end| end <= now.now() / 1_000)
 }
 
-/// Gives each overdue pin the expiry `time`. A set without an owner renews the pins of all owners.
+/// Sets the expiry of each overdue pin to `time`. If `pins` isn't restricted to one owner, this renews the pins of all
+/// owners.
 pub(super) async fn renew_overdue(
     pins: &PinSet,
     time: Option<u64>,
@@ -30,7 +31,8 @@ pub(super) async fn renew_overdue(
         let mut options = PinOptions::new(pin.extent).named(pin.name.as_str());
         options.is_exact = true;
         let owned = pin.owner.iter().map(String::as_str).fold(pins.clone(), PinSet::of_owner);
-        // An unnamed pin and an unnamed pin request of one CID differ only in their ids.
+        // Select an unnamed pin by its id, since nothing else distinguishes it from an unnamed pin request for the same
+        // CID.
         if pin.name.is_empty() {
             let mut edit = PinEdit::default();
             (edit.id, edit.expires) = (pin.id.clone(), Some(time));
@@ -56,7 +58,7 @@ pub(super) async fn renew_overdue(
     Ok(exit)
 }
 
-/// Says which options select the pins of `roots`, after `pin expire` or `pin edit` has missed one.
+/// Prints the options that select the existing pins of `roots`, after `pin expire` or `pin edit` found no matching pin.
 pub(super) async fn suggest_options(pins: &PinSet, roots: &[Cid], output: &Output) {
     output.remark("hint: this command needs the pin's own --owner, --name and --direct; `pin ls --long` shows them");
     let [root] = roots else { return };

@@ -1,4 +1,4 @@
-//! The roots of `pin add` and `pin rm`, as a list on standard input.
+//! Reads the list of roots for `pin add` and `pin rm` from standard input.
 
 use std::io::IsTerminal;
 
@@ -9,7 +9,7 @@ use tokio::io::AsyncReadExt;
 use crate::connection::parse_path;
 use crate::exit::CommandError;
 
-/// Reads the whole list, so that a bad line is found before any change.
+/// Reads and parses the entire list, so that an invalid line is detected before any pin is changed.
 pub(super) async fn read() -> Result<Vec<ContentPath>, CommandError> {
     let mut bytes = Vec::new();
     if !std::io::stdin().is_terminal() {
@@ -36,5 +36,5 @@ pub(super) async fn read() -> Result<Vec<ContentPath>, CommandError> {
 
 const FORM: &str = "name CIDs as arguments, or give one a line on standard input, as `pin ls --quiet` prints them";
 
-/// About a million CIDs.
+/// The maximum size of the list on standard input, in bytes: about a million CIDs.
 const LIST_BYTES_MAX: u64 = 64 << 20;

@@ -1,4 +1,4 @@
-//! Gathers small pieces into batches, in a separate thread.
+//! Gathers the pieces of the input files, one block each, into batches for put requests, in a separate thread.
 //!
 //! A batch is sent as soon as another request may start. While the maximum number of requests is in flight, the next
 //! batch grows up to its limits. So no piece waits for a full batch, and a directory of small files doesn't cost a
@@ -9,7 +9,7 @@ use tokio::sync::mpsc;
 
 use super::pieces::{self, FilePiece, FileToBlockError, InputFiles, ReceiverClosed};
 
-/// Pieces and read errors, in the order of the files.
+/// The blocks for one put request, and any errors from reading their files, in input order.
 pub(super) type PieceBatch = Vec<Result<FilePiece, FileToBlockError>>;
 
 /// A stream of batches: while one waits to be taken, the next is gathered.
@@ -25,7 +25,7 @@ impl BatchStream {
         tokio::task::spawn_blocking(move || {
             let mut gathering = BatchBuilder { sender, batch: PieceBatch::new(), bytes: 0 };
             let read = pieces::read(files, chunk, hash, |piece| gathering.add(piece));
-            // An error means that the receiver is gone, so no error needs to be reported.
+            // Ignore the error: it only means that the batch receiver was dropped, so there is nobody to report it to.
             let _ = read.and_then(|()| gathering.finish());
         });
         Self { batches }
@@ -65,7 +65,7 @@ impl BatchBuilder {
 /// A batch is full once it has this many bytes, so the last block may exceed the limit.
 const BATCH_BYTES_MAX: usize = 1 << 20;
 
-/// A batch is full once it has this many pieces.
+/// The maximum number of pieces (blocks or read errors) in one batch.
 const BATCH_PIECES_MAX: usize = 256;
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Finds, reads, cuts and hashes the files of a put.
+//! Finds and reads the input files of `blockraft put`, splits them into pieces, and hashes each piece into a block.
 
 use std::fs::{self, File};
 use std::io::{self, Read};
@@ -15,7 +15,7 @@ use crate::exit::CommandError;
 #[derive(Debug)]
 pub(super) struct InputFiles {
     sources: Vec<InputSource>,
-    /// The total length of the files; unknown with standard input.
+    /// The total size of the files in bytes; `None` if standard input is among them.
     pub(super) bytes: Option<u64>,
 }
 
@@ -29,7 +29,7 @@ enum InputSource {
     Stdin,
 }
 
-/// A block, with the file and the offset of its bytes.
+/// One block of an input file, with the file's name and the block's offset in it.
 #[derive(Debug)]
 pub(super) struct FilePiece {
     pub(super) source: String,
@@ -43,7 +43,7 @@ pub(super) enum FileToBlockError {
     /// The file can't be read.
     #[error("reading")]
     Io {
-        /// The file.
+        /// The name of the input file.
         name: String,
         /// The error of the file system.
         source: io::Error,
@@ -54,10 +54,10 @@ pub(super) enum FileToBlockError {
         /// The path of the entry.
         name: String,
     },
-    /// The file is longer than any block.
+    /// The file exceeds the maximum block size, and --chunk wasn't given.
     #[error("more than {BLOCK_BYTES_MAX} bytes, the most that any block may have; cut it with --chunk")]
     TooLong {
-        /// The file.
+        /// The name of the input file.
         name: String,
     },
 }
@@ -135,10 +135,11 @@ fn walk(dir: &Path, found: &mut Vec<(InputSource, u64)>) {
     }
 }
 
-/// The receiver wants no further pieces.
+/// The error that stops the reading of files because the consumer of the pieces is gone.
 pub(super) struct ReceiverClosed;
 
-/// Reads and cuts all files, and passes each piece to `take` until `take` returns [`ReceiverClosed`].
+/// Reads all files, splits them into pieces of `chunk` bytes if given, and passes each piece to `take` until `take`
+/// returns [`ReceiverClosed`].
 pub(super) fn read(
     files: InputFiles,
     chunk: Option<u64>,
@@ -150,7 +151,7 @@ pub(super) fn read(
     unnamed.name_all()
 }
 
-/// Pieces that aren't hashed yet: hashing many at once takes little more time than hashing one.
+/// Buffers file pieces so that they can be hashed together, which takes little more time than hashing one.
 struct UnhashedPieces<F> {
     hash: HashCode,
     /// The file name, the offset in the file, and the bytes of each piece.
@@ -207,7 +208,7 @@ fn read_source<F: FnMut(Result<FilePiece, FileToBlockError>) -> Result<(), Recei
             return unnamed.fail(FileToBlockError::Io { name, source });
         }
         let length = bytes.len() as u64;
-        // An empty file is one empty block. At the end of any other file, no further block follows.
+        // Emit an empty block only for an empty file, not after the last full chunk of any other file.
         if length == 0 && offset > 0 {
             return Ok(());
         }
@@ -216,7 +217,8 @@ fn read_source<F: FnMut(Result<FilePiece, FileToBlockError>) -> Result<(), Recei
         }
         unnamed.add(name.clone(), offset, bytes)?;
         if is_stdin {
-            // The next piece may take long to arrive.
+            // Hash and pass on the buffered pieces now, because more data may take a long time to arrive on standard
+            // input.
             unnamed.name_all()?;
         }
         if length < piece_bytes {
@@ -232,7 +234,7 @@ fn is_at_end(reader: &mut dyn Read) -> bool {
 }
 
 impl FileToBlockError {
-    /// The file.
+    /// The name of the input file that caused the error.
     pub(super) fn source_name(&self) -> &str {
         match self {
             Self::Io { name, .. } | Self::NoFile { name } | Self::TooLong { name } => name,
@@ -240,10 +242,10 @@ impl FileToBlockError {
     }
 }
 
-/// How many pieces are hashed at once, at most.
+/// The maximum number of pieces that are buffered to be hashed together.
 const UNNAMED_MAX: usize = 32;
 
-/// How many bytes are hashed at once; the last piece may exceed the limit.
+/// The buffered pieces are hashed once they total at least this many bytes, so the last piece may exceed the limit.
 const UNNAMED_BYTES_MAX: usize = 8 << 20;
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Moves a reference back to a tenant's version, without a pin of the operator.
+//! Rolls a reference back to an earlier target that a tenant has pinned, without creating an operator's pin.
 
 use blockraft_blocks::Cid;
 use blockraft_client::{Client, Consistency, DagError, PinExtent, PinSearch, Reference, ReferenceChange};
@@ -6,10 +6,10 @@ use blockraft_client::{Client, Consistency, DagError, PinExtent, PinSearch, Refe
 use crate::commands::pin::{NAME_BYTES_MAX, open_import};
 use crate::removals::is_same_root;
 
-/// Moves the reference if `target` is in its history, and is pinned by a tenant that may move it. Returns the previous
-/// CID.
+/// Points the reference `name` at `target` if `target` is in the reference's history, and is pinned by a tenant that is
+/// allowed to move the reference. Returns the previous CID.
 ///
-/// After `None`, nothing has changed, and the caller has to pin the target itself.
+/// Otherwise changes nothing and returns `None`; the caller then has to pin the target itself.
 pub(super) async fn to_tenant_version(
     client: &Client,
     name: &str,
@@ -39,7 +39,8 @@ pub(super) async fn to_tenant_version(
         match published {
             Ok(()) => return Ok(Some(before)),
             Err(DagError::ReferenceDiffers) => {}
-            // The tenant has removed its pin meanwhile, or the member runs release 0.7.0, which needs the operator's pin.
+            // Fall back to an operator's pin: either the tenant has removed its pin meanwhile, or the member runs
+            // release 0.7.0, which requires one.
             Err(DagError::Impossible { .. }) => return Ok(None),
             Err(error) => return Err(error),
         }
@@ -51,7 +52,7 @@ pub(super) async fn to_tenant_version(
 async fn is_pinned_by_deployer(client: &Client, name: &str, root: &Cid) -> Result<bool, DagError> {
     let tenants = tenants_of(client, root).await?;
     let mut after: Option<String> = None;
-    // Owners are listed in the order of their names.
+    // Owners are listed sorted by name, so stop paging once the listing has passed every tenant that pins the root.
     while tenants.iter().any(|tenant| after.as_ref() < Some(tenant)) {
         let page = client.owners(after.as_deref()).await?;
         let mut deployers = page.iter().filter(|owner| owner.references.iter().any(|granted| granted == name));
@@ -74,7 +75,8 @@ async fn tenants_of(client: &Client, root: &Cid) -> Result<Vec<String>, DagError
     }
     loop {
         let mut page = client.pin_set().search(&search).await?;
-        // Pins of this root are listed first. Later results match only because their names contain the CID.
+        // Stop paging once a page ends with a pin of another root: this root's pins are listed first, and later results
+        // match only because their names contain the CID.
         let may_have_more = page.pins.last().is_some_and(|row| is_same_root(&row.cid, root));
         page.pins.retain(|row| row.is_complete && row.extent == PinExtent::Recursive && is_same_root(&row.cid, root));
         tenants.extend(page.pins.into_iter().filter_map(|row| row.owner));
@@ -85,5 +87,5 @@ async fn tenants_of(client: &Client, root: &Cid) -> Result<Vec<String>, DagError
     }
 }
 
-/// How often the move is tried while others change the same reference.
+/// The maximum number of attempts to move a reference while other clients change it concurrently.
 const ATTEMPTS_MAX: usize = 100;

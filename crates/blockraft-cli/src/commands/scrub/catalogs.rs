@@ -41,7 +41,8 @@ impl CompareCatalogsArguments {
         reached.sort_by_key(|(_, status)| !leads(status));
         let reached: Vec<_> = reached.iter().map(|(member, _)| member.node).collect();
         let mut audit = follow(client, &reached, scope).await;
-        // The majority may be wrong, and a rebuild would then replace the only intact catalog.
+        // If the digests differ, compare again with each member also checking its catalog's internal consistency. The
+        // majority's digest may be the wrong one, and a rebuild would then replace the only intact catalog.
         if audit.as_ref().is_ok_and(|audit| has_difference(audit) && !has_recount(audit)) {
             audit = follow(client, &reached, CatalogAuditScope::Holds).await.or(audit);
         }
@@ -49,7 +50,8 @@ impl CompareCatalogsArguments {
     }
 }
 
-/// Begins a comparison at the first node, and waits while one of the nodes works on it.
+/// Starts a catalog comparison at the first of `nodes`, and polls until all of them have reported, or none has been
+/// reading its catalog for `WAIT_TIMEOUT`.
 async fn follow(
     client: &Client,
     nodes: &[NodeId],
@@ -75,7 +77,8 @@ async fn follow(
     Ok(audit)
 }
 
-/// Whether this comparison found different digests. The alarm may be that of an earlier comparison.
+/// Whether the members reported different catalog digests in this comparison. `audit.alarm` can't tell, since an
+/// earlier comparison may have raised it.
 fn has_difference(audit: &CatalogAudit) -> bool {
     let mut digests = audit.members.iter().filter_map(|(_, finding)| match finding {
         AuditFinding::Read { digest, .. } => Some(digest),
@@ -133,7 +136,8 @@ impl CatalogComparisonResult {
         }
     }
 
-    /// A member's digest and number of faults, or why it wasn't compared.
+    /// Returns a member's catalog digest and its number of inconsistencies, if counted, or the reason why its catalog
+    /// wasn't compared.
     fn read(&self, node: NodeId) -> Result<(String, Option<u64>), String> {
         let audit = self.audit.as_ref().map_err(ToString::to_string)?;
         let cause = match audit.members.iter().find(|(member, _)| *member == node).map(|(_, finding)| *finding) {
@@ -153,7 +157,7 @@ impl CatalogComparisonResult {
 
 const EQUAL: &str = "equal";
 
-/// How long reports are awaited while no member reads its catalog.
+/// How long to keep waiting for the members' results while none of them is reading its catalog.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(15);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -164,7 +168,8 @@ mod tests {
 
     use super::CatalogComparisonResult;
 
-    /// The state of node 2 when node 1 is intact, and whether the scrub passes.
+    /// Builds a comparison in which node 1 is intact and node 2 reports `digest` and `faults`. Returns the state shown
+    /// for node 2, and whether the scrub passes.
     fn checked(digest: u8, faults: u64, alarm: Option<CatalogAlarm>) -> (&'static str, bool) {
         let read = |digest, faults| AuditFinding::Read { digest: [digest; 16], faults: Some(faults) };
         let mut audit = CatalogAudit::default();

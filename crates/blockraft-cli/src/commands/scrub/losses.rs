@@ -16,21 +16,22 @@ use crate::exit::{CliExitCode, CommandError};
 
 #[derive(Debug, Default)]
 pub(super) struct LostBlocks {
-    /// The [`LISTED_MAX`] blocks with the lowest names, so that each has the reports of all members.
+    /// The unrepairable blocks, limited to the [`LISTED_MAX`] lowest multihashes. Selecting by multihash ensures that
+    /// each listed block has the reports of all members.
     pub(super) blocks: BTreeMap<Multihash, LostBlock>,
     pub(super) has_more: bool,
-    /// The blocks read and the pins and references noted so far.
+    /// The number of blocks, pins and references that the search has visited so far, limited by `STEPS_MAX`.
     steps: usize,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct LostBlock {
-    /// The members without a good copy.
+    /// The ids of the members that have no intact copy of the block.
     pub(super) nodes: BTreeSet<u64>,
-    /// The root and the name of each pin.
+    /// The root CID and the name of each pin that depends on the block.
     pub(super) pins: BTreeSet<(String, String)>,
     pub(super) references: BTreeSet<String>,
-    /// The key of the denylist that is stored in the block.
+    /// If the block stores a cluster-wide denylist, the setting key of that denylist.
     pub(super) denylist: Option<String>,
 }
 
@@ -52,7 +53,7 @@ impl LostBlocks {
             .any(|loss| loss.references.contains(MFS_REFERENCE) || loss.pins.iter().any(|(_, name)| name == MFS_PIN))
     }
 
-    /// Finds the pins and references of the blocks. After a failure, the findings so far are kept.
+    /// Finds the pins and references that depend on each lost block. After an error, the results found so far are kept.
     pub(super) async fn trace(&mut self, client: &Client) -> Result<(), CommandError> {
         for (name, key) in denylist_blocks(client).await.map_err(cluster_config::failure)? {
             self.blocks.entry(name).and_modify(|loss| loss.denylist = Some(key));
@@ -64,7 +65,8 @@ impl LostBlocks {
             loop {
                 let page = client.pin_set().covering(&cid, after).await.map_err(|error| failure(&error))?;
                 page.pins.iter().try_for_each(|found| self.note_pin(name, &found.pin))?;
-                // The count `untraced` is missing if the pins take several pages.
+                // Note whether pins with unknown roots may cover the block. The node counts them in `untraced` only if
+                // all pins fit on one page, so assume that some exist otherwise.
                 has_untraced |= page.untraced > 0 || page.next.is_some();
                 after = page.next;
                 if after.is_none() {
@@ -101,14 +103,16 @@ impl LostBlocks {
     }
 
     fn note_pin(&mut self, name: Multihash, pin: &NamedPin) -> Result<(), CommandError> {
-        // Listings may give the same root in different CID versions.
+        // Normalise the root to CIDv1, so that a pin isn't recorded twice: listings may give the same root in different
+        // CID versions.
         let root = pin.root.multihash().map(|root| Cid::v1(pin.root.codec(), *root).to_string());
         let root = root.unwrap_or_else(|| pin.root.to_string());
         self.blocks.entry(name).or_default().pins.extend([(root, pin.name.clone())]);
         self.step()
     }
 
-    /// The listed blocks in the DAG of `root`, except those that are reachable only through another listed block.
+    /// Walks the DAG of `root`, and returns the lost blocks in it, except those that are reachable only through another
+    /// lost block.
     async fn below(&mut self, client: &Client, root: &Cid) -> Result<BTreeSet<Multihash>, CommandError> {
         let mut found = BTreeSet::new();
         let mut seen = HashSet::new();
@@ -132,7 +136,7 @@ impl LostBlocks {
             let blocks = join_all(batch.iter().map(|(_, name)| client.get(name, Consistency::Confirmed))).await;
             for ((codec, _), block) in batch.iter().zip(blocks) {
                 if let Some(block) = block.map_err(|error| CommandError::failed("reading links", &error))? {
-                    // No pin reaches through a block whose links can't be decoded.
+                    // Treat a block whose links can't be decoded as a leaf, since pins don't follow its links either.
                     linked.extend(links(*codec, block.bytes(), LinksLimits::NONE).unwrap_or_default());
                 }
             }

@@ -18,19 +18,19 @@ use tokio::time::timeout;
 use crate::connection::ConnectionArguments;
 use crate::exit::CommandError;
 
-/// The status of the bucket, from the nodes that know of one.
+/// The bucket status that each node reports. Nodes that know of no bucket are omitted.
 pub(crate) type BucketStatuses = BTreeMap<NodeId, BucketStatus>;
 
-/// The responses of all nodes to one round of requests.
+/// The responses from asking every node for its status once.
 #[derive(Debug, Default)]
 pub(crate) struct StatusResponses {
     pub(crate) nodes: Vec<QueriedMember>,
     /// The number of days until the certificate of each responding node expires.
     pub(crate) certificate_days: BTreeMap<NodeId, i64>,
-    /// The times of the stages of puts, as far as reported.
+    /// The latency of each put stage, for the nodes that report it.
     pub(crate) put_times: BTreeMap<NodeId, PutStageLatencies>,
     pub(crate) seen: ClusterObservations,
-    /// The settings in which members differ, as sentences.
+    /// One sentence for each setting whose value differs between members.
     pub(crate) differences: Vec<String>,
     pub(crate) is_expiry_paused: bool,
     pub(crate) backup_lacks_keys: bool,
@@ -74,7 +74,8 @@ pub(crate) async fn ask(connection: &ConnectionArguments) -> Result<StatusRespon
     })
 }
 
-/// Replaces each status with the later one in the node's report, so that the table agrees with the health verdict.
+/// Replaces each node's status with the more recent one in its health report, so that the status table agrees with the
+/// health verdict.
 fn update_statuses(nodes: &mut [QueriedMember], seen: &ClusterObservations) {
     for (member, status) in nodes {
         let earlier = status.as_mut().ok().and_then(|status| status.groups.first_mut());
@@ -82,7 +83,7 @@ fn update_statuses(nodes: &mut [QueriedMember], seen: &ClusterObservations) {
             continue;
         };
         let mut later = later.clone();
-        // A report has no client addresses.
+        // Health reports omit the members' client addresses, so copy them from the earlier status.
         for row in &mut later.members {
             row.address = earlier.members.iter().find(|it| it.node == row.node).and_then(|it| it.address);
         }
@@ -90,7 +91,7 @@ fn update_statuses(nodes: &mut [QueriedMember], seen: &ClusterObservations) {
     }
 }
 
-/// Whether a member has a block of which it finds no good copy.
+/// Whether any member reports a lost block: one for which it can find no intact copy.
 pub(crate) async fn has_lost_blocks(client: &Client) -> bool {
     let seen = reports(client, &client.status_all().await).await;
     seen.members.iter().filter_map(|it| it.report.as_ref().ok()?.health).any(|health| health.unrepairable > 0)
@@ -102,7 +103,7 @@ pub(crate) async fn buckets(client: &Client, nodes: &[QueriedMember]) -> BucketS
     told.await.into_iter().flatten().filter(|(_, status)| status.phase != BucketPhase::None).collect()
 }
 
-/// The bucket in the view of the node that is furthest ahead.
+/// The bucket status as reported by the most up-to-date node.
 pub(crate) fn newest_bucket<'a>(nodes: &[QueriedMember], buckets: &'a BucketStatuses) -> Option<&'a BucketStatus> {
     buckets.get(&furthest(nodes)?.node)
 }

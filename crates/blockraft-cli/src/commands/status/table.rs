@@ -16,7 +16,7 @@ impl TextTable {
         self.rows.push(cells);
     }
 
-    /// Adds a last column with a cell for each row, unless no row has one.
+    /// Appends a column with one optional cell per row. Does nothing if all cells are `None`.
     pub(super) fn column(&mut self, header: &str, cells: Vec<Option<&str>>) {
         if cells.iter().all(Option::is_none) {
             return;

@@ -17,7 +17,7 @@ impl Repository {
     /// # Errors
     /// [`BackupError::Store`].
     pub async fn is_cluster_prefix(&self) -> Result<bool, BackupError> {
-        // The marker may have been lost.
+        // The cluster marker object may have been lost, so also look for other objects that only a cluster writes.
         Ok(read(&*self.store, CLUSTER_MARKER, 0..1).await?.is_some()
             || !list(&*self.store, HOLDERS, |_| Some(())).await?.is_empty()
             || self.list().await?.backups.iter().any(|backup| backup.is_checkpoint))
@@ -39,13 +39,13 @@ impl Repository {
         Ok(prefixes.pop().map(|(name, _)| name))
     }
 
-    /// The cluster prefixes that have a saved state, each with the id of its newest state, sorted by those ids. Lists
-    /// the whole store.
+    /// Returns the cluster prefixes that have a checkpoint or restore point, each with the id of its newest one, sorted
+    /// by those ids. Lists the whole store.
     ///
     /// # Errors
     /// [`BackupError::Store`].
     pub async fn cluster_prefixes(&self) -> Result<Vec<(String, String)>, BackupError> {
-        // A cluster's objects are never encrypted.
+        // List the underlying store without decryption: a cluster's own objects are never encrypted.
         let raw = self.outage_retry().around(self.raw.clone());
         let mut objects = raw.list("");
         let mut newest = BTreeMap::<String, String>::new();
@@ -56,7 +56,7 @@ impl Repository {
                 object => object?.key,
             };
             if let Some((prefix, id)) = checkpoint_of(&key) {
-                // Ids sort by time.
+                // Keep the greatest id for each prefix: ids sort by time, so it is the newest.
                 let known = newest.entry(prefix.to_owned()).or_default();
                 *known = id.max(std::mem::take(known));
             }
@@ -66,7 +66,8 @@ impl Repository {
         Ok(prefixes)
     }
 
-    /// The address to which the cluster began to move this prefix, unless a state was saved here afterwards.
+    /// Returns the bucket address to which the cluster began to move this prefix. `None` if there was no move, or a
+    /// checkpoint or restore point was saved here afterwards.
     ///
     /// # Errors
     /// [`BackupError::Store`].

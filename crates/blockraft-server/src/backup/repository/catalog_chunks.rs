@@ -1,4 +1,4 @@
-//! The catalog of a backup: the pages of a dump, in numbered chunks.
+//! Writes and reads the catalog of a backup: the pages of a catalog dump, stored in numbered objects called chunks.
 
 use std::fs::File;
 use std::io::{self, Read, Seek, Write};
@@ -14,7 +14,8 @@ use futures::{StreamExt, TryStreamExt, stream};
 
 use crate::backup::repository::error::BackupError;
 
-/// Keeps a dump in a temporary file, so that the node can close its view before the blocks are copied.
+/// Buffers a catalog dump in a temporary file, so that the node can release its catalog snapshot before the blocks are
+/// copied.
 pub(crate) struct DumpSpool {
     file: File,
     chunk_lengths: Vec<usize>,
@@ -48,7 +49,7 @@ impl DumpSpool {
     }
 }
 
-/// The pages of a backup, in order.
+/// Streams the pages of a backup's catalog dump, in order.
 pub(crate) fn pages<'a>(
     store: &'a dyn ObjectStore,
     backup: &'a BackupManifest,

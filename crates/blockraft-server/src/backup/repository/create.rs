@@ -1,4 +1,4 @@
-//! Makes a backup: the blocks that the repository lacks, then the catalog, then the manifest.
+//! Creates a backup: uploads the blocks that the repository lacks, then the catalog, then the manifest.
 
 use std::collections::BTreeMap;
 
@@ -25,25 +25,25 @@ use crate::backup::repository::source::{BackupSource, BackupSourcePage};
 use crate::backup::repository::swarm_keys::KeyStore;
 use crate::backup::repository::{bootstrap_id, lineage, omitted_keys};
 
-/// A new backup, and its cost.
+/// A newly created backup, with statistics on the data that was read and written for it.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct CreatedBackup {
-    /// The backup.
+    /// The manifest of the new backup.
     pub backup: BackupManifest,
     /// The number of blocks that were copied.
     pub new_blocks: u64,
-    /// The bytes of all new packs, indexes and chunks of the catalog.
+    /// The total size of the new packs, indexes and catalog chunks.
     pub written_bytes: u64,
     /// The first 10,000 of the [lost blocks](BackupManifest::lost_blocks).
     pub lost: Vec<Multihash>,
-    /// The bytes of the earlier packs that were read again.
+    /// The total size of the existing packs that were reread to check them for damage.
     pub reread_bytes: u64,
     /// The keys of the reread packs that were damaged. Their blocks were copied again, if the source still has them.
     pub damaged_packs: Vec<String>,
 }
 
-/// One state of the cluster.
+/// A complete dump of the cluster's catalog at one log position, and the metadata extracted from it.
 struct CatalogDump {
     state: CatalogState,
     bootstrap_id: Option<u64>,
@@ -51,17 +51,19 @@ struct CatalogDump {
     /// The names of the cluster's IPNS keys.
     ipns_keys: Vec<String>,
     spool: DumpSpool,
-    /// The blocks without a copy in the repository, in log order: the blocks of a file then share packs.
+    /// The blocks that aren't in the repository yet. They are sorted by log index, so that the blocks of one file end
+    /// up in the same packs.
     lacking: SortedEntries,
 }
 
 impl Repository {
-    /// Stores one state of `source`, no older than the call.
+    /// Backs up a consistent snapshot of `source` that is no older than the call.
     ///
-    /// First rereads a share of the packs, and copies the blocks of damaged ones again. The share is at least 1 GiB, and
-    /// otherwise at most a quarter. With a backup at least every week, each pack is reread every 30 days.
+    /// First rereads some of the existing packs, so that the blocks of damaged ones are copied again. It rereads at
+    /// least 1 GiB, and beyond that at most a quarter of the packs. With a backup at least every week, each pack is
+    /// reread every 30 days.
     ///
-    /// A call that fails or is dropped leaves packs, which the next call uses.
+    /// A call that fails or is dropped leaves its uploaded packs behind, and the next call reuses them.
     ///
     /// # Errors
     /// See [`BackupError`].
@@ -112,7 +114,8 @@ impl Repository {
             new_blocks += lacking.count - missing.count;
             written_bytes += written;
             let earlier = std::mem::replace(&mut missed, missing);
-            // Try again with a new dump, which lacks the deleted blocks and has few new ones.
+            // A block that is missing for the first time may have been deleted since the dump. Retry with a new dump,
+            // which omits deleted blocks and adds few new ones.
             let Some(lost) = missed_twice(&earlier, &missed)? else { continue };
             if let (Some(&first), OnMissingBlocks::Fail) = (lost.first(), on_missing) {
                 return Err(BackupError::Lost { blocks: missed.count, first });
@@ -140,7 +143,8 @@ impl Repository {
         Err(BackupError::Outrun)
     }
 
-    /// Copies the blocks that the source still has. Returns the others by name, and the bytes written.
+    /// Copies the `lacking` blocks from the source into new packs. Returns the blocks that the source no longer has,
+    /// sorted by multihash, and the number of bytes written.
     async fn copy(
         &self,
         source: &dyn BackupSource,
@@ -190,7 +194,8 @@ impl Repository {
         fetched.and(packed)
     }
 
-    /// Stores the manifest. A prune that breaks the lock after the second check sees the manifest.
+    /// Stores the manifest, checking the repository lock before and after. If a prune breaks the lock after the second
+    /// check, that prune sees the manifest.
     async fn publish(&self, backup: &BackupManifest, lock: &RepositoryLock<'_>) -> Result<(), BackupError> {
         let key = manifest::key(&backup.id);
         let checked = match lock.guard(|| self.direct.put(&key, backup.encode())).await {
@@ -204,7 +209,8 @@ impl Repository {
     }
 }
 
-/// `None` if the dump was lost before its end.
+/// Reads and validates a new catalog dump from `source`. Returns `None` if the dump became unavailable before its last
+/// page.
 async fn read_dump(
     source: &mut dyn BackupSource,
     inventory: &PackInventory,
@@ -244,8 +250,8 @@ async fn read_dump(
     Ok(Some(CatalogDump { state, bootstrap_id, ancestors, ipns_keys, spool, lacking: lacking.finish()? }))
 }
 
-/// The first blocks of `missed` that an earlier dump also missed, with the same block record. Such a block wasn't
-/// deleted: it is lost.
+/// Returns up to `LISTED_MAX` blocks of `missed` if the previous attempt missed all of them too, with identical
+/// entries. Such blocks are lost, not deleted. Returns `None` if any block is newly missing.
 fn missed_twice(earlier: &SortedEntries, missed: &SortedEntries) -> std::io::Result<Option<Vec<Multihash>>> {
     let mut earlier = earlier.cursor();
     let mut missed = missed.cursor();
@@ -266,7 +272,7 @@ fn joins_request(batch: &[BlockEntry], next: &BlockEntry) -> bool {
     batch.len() < REQUEST_BLOCKS_MAX && bytes <= REQUEST_BYTES_MAX
 }
 
-/// The maximum number of dumps that one call tries.
+/// The maximum number of attempts per backup, each with a new catalog dump.
 const PASSES_MAX: usize = 10;
 
 const LISTED_MAX: usize = 10_000;

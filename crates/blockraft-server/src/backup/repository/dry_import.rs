@@ -1,4 +1,5 @@
-//! Runs the importer of a restore without storing anything, so that every command accepts the same catalogs.
+//! Validates a catalog dump by running the restore's importer without storing anything, so that every backup command
+//! accepts the same catalogs.
 
 use blockraft_catalog::dump::{DumpImporter, DumpPage};
 use blockraft_catalog::{Catalog, Table};
@@ -27,7 +28,7 @@ impl DumpPageValidator {
     }
 }
 
-/// A table that stays empty.
+/// A table that discards all writes.
 #[derive(Debug)]
 struct NullTable;
 

@@ -1,7 +1,8 @@
-//! Decides whether a repository is encrypted, and checks the key before any other request.
+//! Detects whether a repository is encrypted, and checks the encryption key before any other request.
 //!
-//! A key is accepted if it opens any of several headers, so the check depends on no single object. The only clear object
-//! is `cluster`, with a fixed text: releases without encryption take it for a cluster's marker, and don't write there.
+//! A key is accepted if it decrypts the header of any of several objects, so the check depends on no single object. The
+//! only unencrypted object is `cluster`, which has a fixed text. Releases without encryption mistake it for the marker
+//! of a cluster's bucket, and so don't write to the repository.
 
 use blockraft_node_core::packs::layout::{CATALOGS, CLUSTER_MARKER, INDEXES, MANIFESTS, PACKS, read};
 use blockraft_objects::ObjectStore;
@@ -13,7 +14,8 @@ use crate::backup::repository::opened::Repository;
 use crate::backup::repository::prune::is_own;
 
 impl Repository {
-    /// Encrypts and decrypts all objects with `key`, or checks that no key is needed. An empty store accepts any key.
+    /// Makes the repository encrypt and decrypt all objects with `key`. With `None`, checks that the repository is
+    /// unencrypted. An empty store accepts any key.
     ///
     /// # Errors
     /// [`BackupError::KeyMissing`], [`BackupError::WrongKey`], [`BackupError::NotEncrypted`] or [`BackupError::Store`].
@@ -23,7 +25,7 @@ impl Repository {
         let is_marked = has_notice(&*raw).await?;
         let Some(key) = key else {
             let mut found = DirectoryContents::default();
-            // Further listings are needed only if there is no manifest.
+            // The manifests show whether the repository is encrypted. List the indexes only if there is no manifest.
             for directory in [MANIFESTS, INDEXES] {
                 if !is_marked && !found.has_clear && found.encrypted.is_empty() {
                     found = DirectoryContents::within(&*raw, directory).await?;
@@ -35,7 +37,8 @@ impl Repository {
         let mut is_encrypted = is_marked;
         let mut has_clear = false;
         let mut has_other_key = false;
-        // One object that the key decrypts is proof, so no single damaged object locks the operator out.
+        // Accept the key as soon as it decrypts any object, so that a single damaged object can't lock the operator
+        // out.
         for directory in [MANIFESTS, INDEXES, CATALOGS, PACKS] {
             let found = DirectoryContents::within(&*raw, directory).await?;
             for name in &found.encrypted {
@@ -57,8 +60,8 @@ impl Repository {
         }
     }
 
-    /// Keeps programs that don't know about encryption from adding clear backups: they don't write to a store that has
-    /// a cluster's marker.
+    /// Writes a cluster marker into an encrypted repository. Releases without encryption don't write to a store with
+    /// that marker, so they can't add unencrypted backups.
     pub(crate) async fn mark_if_encrypted(&self) -> Result<(), BackupError> {
         let raw = self.outage_retry().around(self.raw.clone());
         if self.is_encrypted() && !has_notice(&*raw).await? {
@@ -68,11 +71,11 @@ impl Repository {
     }
 }
 
-/// The backup objects in one directory.
+/// Whether one directory of the repository has encrypted or unencrypted backup objects.
 #[derive(Default)]
 struct DirectoryContents {
     has_clear: bool,
-    /// The names of some encrypted objects, without the suffix.
+    /// The keys of up to `SAMPLES_MAX` encrypted objects, without the encryption suffix.
     encrypted: Vec<String>,
 }
 
@@ -98,8 +101,8 @@ async fn has_notice(raw: &dyn ObjectStore) -> Result<bool, BackupError> {
     Ok(read(raw, CLUSTER_MARKER, 0..NOTICE.len() as u64).await?.is_some_and(|bytes| bytes == NOTICE))
 }
 
-/// Part of the format: never change it.
+/// The content of the marker object in an encrypted repository. It is part of the format: never change it.
 const NOTICE: &str = "These blockraft backups are encrypted. This file keeps older releases from writing here.\n";
 
-/// The maximum number of objects per directory on which a key is tried.
+/// The maximum number of objects per directory that are sampled to test an encryption key.
 const SAMPLES_MAX: usize = 8;

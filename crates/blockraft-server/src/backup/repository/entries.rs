@@ -1,4 +1,5 @@
-//! Lists of blocks that are too long for memory: sorted in runs, and merged in a temporary file.
+//! An external merge sort for block lists that don't fit in memory: runs are sorted in memory, and merged into a
+//! temporary file.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -16,7 +17,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct BlockEntry {
     pub(crate) name: Multihash,
-    /// The number of the pack in the inventory. For a block that is still to be copied, the log index of its row.
+    /// The pack's index in the inventory's pack list. For a block that is still to be copied, this is instead the log
+    /// index at which it was added to the catalog.
     pub(crate) group: u64,
     pub(crate) offset: u32,
     pub(crate) length: u32,
@@ -28,7 +30,7 @@ pub(crate) enum SortKey {
     Location,
 }
 
-/// Takes entries in any order.
+/// Collects block entries in any order, and sorts them using a temporary file.
 pub(crate) struct EntrySorter {
     sort_key: SortKey,
     run: Vec<BlockEntry>,
@@ -37,19 +39,19 @@ pub(crate) struct EntrySorter {
     bytes: u64,
 }
 
-/// Sorted entries.
+/// A sorted list of block entries, stored in a temporary file.
 #[derive(Clone, Debug)]
 pub(crate) struct SortedEntries {
     file: Arc<File>,
     pub(crate) count: u64,
-    /// The sum of the lengths.
+    /// The total size of all listed blocks.
     pub(crate) bytes: u64,
 }
 
 /// Reads a range of entries in order.
 pub(crate) struct EntryCursor {
     entries: SortedEntries,
-    /// The numbers of the entries that are yet to be returned.
+    /// The indexes of the entries that the cursor hasn't returned yet.
     left: Range<u64>,
     ahead: std::vec::IntoIter<BlockEntry>,
 }
@@ -140,7 +142,7 @@ impl SortedEntries {
 }
 
 impl EntryCursor {
-    /// The number of the next entry.
+    /// The index of the next entry in the list.
     pub(crate) const fn position(&self) -> u64 {
         self.left.start
     }
@@ -163,7 +165,8 @@ impl EntryCursor {
         Ok(self.ahead.next())
     }
 
-    /// Advances to the block and returns its first entry. The list must be sorted by multihash.
+    /// Advances to the block with multihash `name`, and returns its first entry, if any. The list must be sorted by
+    /// multihash.
     pub(crate) fn seek(&mut self, name: &Multihash) -> io::Result<Option<BlockEntry>> {
         while self.next_if(|entry| entry.name < *name)?.is_some() {}
         self.next_if(|entry| entry.name == *name)
@@ -189,10 +192,10 @@ fn new_file() -> io::Result<BufWriter<File>> {
     Ok(BufWriter::with_capacity(256 << 10, tempfile::tempfile()?))
 }
 
-/// The longest encoding of an entry: a name with its length, and three varints.
+/// The maximum encoded size of an entry: a length-prefixed multihash and three varints.
 const RECORD_BYTES: usize = 1 + MULTIHASH_BYTES_MAX + 10 + 5 + 5;
 
-/// Tests merge many runs of few entries.
+/// The maximum number of entries that are sorted in memory at once. Small in tests, so that they merge many runs.
 const RUN_ENTRIES: usize = if cfg!(test) { 7 } else { 1 << 17 };
 
 const AHEAD_ENTRIES: u64 = if cfg!(test) { 3 } else { 256 };

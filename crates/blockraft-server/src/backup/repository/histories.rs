@@ -1,8 +1,10 @@
-//! Decides which states in a cluster's prefix belong to a history that the operator has discarded.
+//! Decides which saved states (checkpoints and restore points) in a cluster's bucket prefix belong to a history that
+//! the operator has discarded.
 //!
-//! After `bucket adopt`, these are the states that the old cluster saved after the recovery or takeover began. The states of
-//! another recovery or takeover, such as a rehearsal with access to the bucket, aren't marked. They have another epoch (the
-//! last eight digits of an id), and the operator must then select a state with `--id`.
+//! After `bucket adopt`, the discarded states are those that the old cluster saved after the forced recovery or
+//! takeover began. The states of another recovery or takeover, such as a rehearsal with access to the bucket, aren't
+//! marked as discarded. They have a different epoch (the last eight digits of an id), and the operator must then select
+//! a state with `--id`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,9 +20,9 @@ use crate::backup::repository::error::BackupError;
 /// The prefix holds the states of both histories until the old ones are deleted, and their times don't tell them apart.
 #[derive(Clone, Debug, Default)]
 pub struct HistoryForks {
-    /// For each epoch, its last state that an adopted history continues.
+    /// For each epoch, the id of the latest saved state from which a history adopted with `bucket adopt` has forked.
     adopted: BTreeMap<u32, String>,
-    /// For each epoch, its first state that any other history continues.
+    /// For each epoch, the id of the earliest saved state from which any other history has forked.
     forked: BTreeMap<u32, String>,
 }
 
@@ -32,13 +34,14 @@ impl HistoryForks {
             return Ok(histories);
         }
         let adoptions = list(store, ADOPTIONS, epoch_of).await?;
-        // Ignore the notices of an epoch that has no states: an operator discards a history by deleting its states.
+        // Consider only the forks of epochs that still have saved states, since an operator discards a history by
+        // deleting its states.
         let mut epochs = BTreeSet::new();
         for directory in [MANIFESTS, POINTS] {
             epochs.extend(list(store, directory, |name| epoch_of(&manifest::parse_id(name)?)).await?.into_keys());
         }
         for head in epochs {
-            // Each notice is used once, so damaged notices can't cause an endless loop.
+            // Follow each fork record at most once, so that damaged records can't cause an endless loop.
             let mut unused = origins.clone();
             let mut epoch = head;
             while let Some(origin) = unused.remove(&epoch)
@@ -60,8 +63,8 @@ impl HistoryForks {
         Ok(histories)
     }
 
-    /// Whether the old cluster saved the state `id` after a fork, and `bucket adopt` has given that history up. Such a state
-    /// is restored only if its id is named.
+    /// Whether the old cluster saved the state `id` after a fork, and `bucket adopt` has discarded that history. Such a
+    /// state is restored only if its id is given explicitly.
     #[must_use]
     pub fn is_discarded(&self, id: &str) -> bool {
         is_after(&self.adopted, id)
@@ -75,7 +78,8 @@ impl HistoryForks {
     }
 }
 
-/// Ids sort by time, and the times in one epoch never decrease.
+/// Whether the state `id` was saved after the fork point of its epoch. Comparing ids is enough: they sort by time, and
+/// time never decreases within an epoch.
 fn is_after(forks: &BTreeMap<u32, String>, id: &str) -> bool {
     epoch_of(id).and_then(|epoch| forks.get(&epoch)).is_some_and(|fork| fork.as_str() < id)
 }

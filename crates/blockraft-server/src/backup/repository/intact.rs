@@ -1,8 +1,8 @@
 //! Decides whether a saved state can be restored, and finds the newest checkpoint or restore point that can.
 //!
-//! A state is *intact* if its manifest and catalog can be read, the catalog passes the checks of a restore, and every block
-//! has a good copy. Restores, `verify`, `recover` and `bucket adopt` share this search. It remembers damaged chunks and
-//! missing blocks, so it skips the restore points that share them without reading their catalogs.
+//! A state is *intact* if its manifest and catalog can be read, the catalog passes the checks of a restore, and every
+//! block has an undamaged copy. Restores, `verify`, `recover` and `bucket adopt` share this search. It remembers
+//! damaged chunks and missing blocks, so it skips the restore points that share them without reading their catalogs.
 //!
 //! If the newest state's manifest is deleted, the previous state counts as the newest, without a warning. A restore never
 //! falls back from one ordinary backup to another.
@@ -29,13 +29,14 @@ use crate::backup::repository::restore::{MissingBlocks, OnMissingBlocks};
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct IntactBackupSearchOptions {
-    /// Ignores the states that were saved after the one with this id.
+    /// If set, the search ignores checkpoints and restore points that are newer than the one with this id.
     pub up_to: Option<String>,
-    /// Ends the search at the first state that isn't beyond this log position.
+    /// If set, the search stops at the first checkpoint or restore point whose log position is at or before this one.
     pub beyond: Option<Position>,
-    /// Whether to read and hash all blocks. By default, the search trusts the indexes.
+    /// Whether to read and hash all blocks. By default, the search trusts the pack indexes.
     pub reads_blocks: bool,
-    /// With [`OnMissingBlocks::GoOn`], a state only needs an intact catalog.
+    /// Whether missing blocks disqualify a checkpoint or restore point. With [`OnMissingBlocks::GoOn`], only its
+    /// catalog must be intact.
     pub on_missing: OnMissingBlocks,
 }
 
@@ -43,27 +44,29 @@ pub struct IntactBackupSearchOptions {
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct NewestIntactState {
-    /// The newest state that can be restored.
+    /// The newest checkpoint or restore point that can be restored.
     pub state: Option<BackupManifest>,
-    /// The ids of the later states, newest first, each with its damage.
+    /// The ids of the newer states that were skipped as damaged, newest first, each with its error.
     pub skipped: Vec<(String, BackupError)>,
 }
 
-/// The blocks of a state that have no good copy.
+/// The blocks of a backup or checkpoint that have no intact copy.
 #[derive(Default)]
 pub(crate) struct UnrecoverableBlocks {
     pub(crate) missing_blocks: MissingBlocks,
-    /// The oldest of these blocks, with its log index.
+    /// The oldest missing block, with the log index at which it was added.
     oldest: Option<(LogIndex, Multihash)>,
-    /// The names of the state's IPNS keys, which are missing too unless it is encrypted.
+    /// The names of the IPNS keys recorded in the catalog. Only an encrypted backup can include the keys themselves.
     pub(crate) ipns_keys: Vec<String>,
 }
 
-/// The damage that a search has found. Thousands of points may share it, and their catalogs needn't be read.
+/// The damage that a search has found so far. Thousands of restore points may share it, and can be skipped without
+/// reading their catalogs.
 struct KnownBackupDamage {
-    /// The stored chunks, without those that turned out to be damaged.
+    /// The keys and sizes of the stored catalog chunks, except those found to be damaged.
     chunks: BTreeMap<String, u64>,
-    /// For each epoch, a missing block. The epoch's earlier states contain it too, back to its log index.
+    /// For each epoch, one missing block and the log index at which it was added. The epoch's earlier states also need
+    /// the block, back to that index.
     blocks: BTreeMap<String, (LogIndex, Multihash)>,
 }
 
@@ -77,13 +80,15 @@ impl Repository {
         self.search(search, None).await
     }
 
-    /// As [`newest_intact`](Self::newest_intact), for a caller that may already know the good `copies`.
+    /// As [`newest_intact`](Self::newest_intact). A caller that has already listed the intact block copies passes them
+    /// as `copies`.
     pub(crate) async fn search(
         &self,
         search: &IntactBackupSearchOptions,
         mut copies: Option<SortedEntries>,
     ) -> Result<NewestIntactState, BackupError> {
-        // Manifests are listed first, because they are written last. Most checkpoints have one in each directory.
+        // List manifests before chunks and packs: a manifest is written last, so its data is then sure to be listed.
+        // Most checkpoints have a manifest in both directories.
         let histories = self.histories().await?;
         let mut manifests = BTreeMap::new();
         for directory in [MANIFESTS, POINTS] {
@@ -145,7 +150,8 @@ impl Repository {
         missing_blocks.check(state, on_missing)
     }
 
-    /// Checks the catalog as a restore does, and looks for each of its blocks among the good `copies`.
+    /// Validates the catalog of `state` as a restore does, and returns its blocks that aren't among the intact
+    /// `copies`.
     pub(crate) async fn missing_blocks(
         &self,
         state: &BackupManifest,
@@ -176,7 +182,8 @@ impl Repository {
         }
     }
 
-    /// Hashes all copies. Returns the intact ones, sorted by multihash, and adds the packs of the others to `damaged`.
+    /// Reads and hashes every stored block copy. Returns the intact copies, sorted by multihash, and adds the keys of
+    /// packs with a bad copy to `damaged`.
     pub(crate) async fn intact_copies(
         &self,
         inventory: &Arc<PackInventory>,

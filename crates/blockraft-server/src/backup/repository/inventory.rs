@@ -14,13 +14,13 @@ use crate::backup::repository::error::BackupError;
 #[derive(Debug)]
 pub(crate) struct PackInventory {
     pub(crate) store: Arc<dyn ObjectStore>,
-    /// The packs, numbered as [`BlockEntry::group`] says.
+    /// All packs. [`BlockEntry::group`] is an index into this list.
     pub(crate) packs: Vec<StoredPack>,
-    /// The copies of blocks, by name. A block may have several copies.
+    /// The locations of all stored blocks, sorted by multihash. A block may have several copies.
     pub(crate) copies: SortedEntries,
-    /// Indexes without a pack.
+    /// The ids of the index objects whose pack is missing.
     pub(crate) orphans: Vec<PackId>,
-    /// The keys of damaged indexes, and of packs with another length than their index says.
+    /// The keys of damaged indexes, and of packs whose size differs from the size in their index.
     pub(crate) damaged: Vec<String>,
 }
 
@@ -31,7 +31,7 @@ pub(crate) struct StoredPack {
     pub(crate) index_bytes: u64,
 }
 
-/// Whether a rebuilt index is stored.
+/// Whether a pack index that had to be rebuilt is written back to the store.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum RebuiltIndexPolicy {
     Read,
@@ -59,7 +59,7 @@ impl PackInventory {
                 Ok(index) => index,
                 Err(PackFormatError::Newer) => return Err(BackupError::Newer { key: pack.id.index_key() }),
                 Err(PackFormatError::Damaged) => {
-                    // A run that was killed leaves packs without an index.
+                    // Don't report a missing index as damage: a killed backup leaves packs without one.
                     damaged.extend((!bytes.is_empty()).then(|| pack.id.index_key()));
                     rebuild(&**store, pack, access).await?
                 }

@@ -1,8 +1,8 @@
 //! A lock that excludes other writers during a prune, and needs no conditional writes.
 //!
-//! A run stores a lock and then lists all locks, so of two runs at least one sees the other. A run removes expired
-//! locks. A lock's key is never written again once the lock is held, so the owner of a removed lock finds out at the
-//! next check.
+//! A command stores its lock and then lists all locks, so of two concurrent commands at least one sees the other.
+//! Commands remove expired locks. A lock's key is never written again once the lock is held, so the owner of a removed
+//! lock finds out at the next check.
 //!
 //! Some S3 servers lack conditional writes. A backup whose lock was broken deletes its manifest, and a prune checks its
 //! lock before each delete. If a live process is wrongly presumed dead, two races remain, each one request long: a delete
@@ -24,15 +24,15 @@ use crate::backup::repository::outage_retry::OutageRetry;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LockPurpose {
-    /// Several backups may run at a time.
+    /// The lock of a backup that is being created. Several backups may hold one at the same time.
     Create,
     Prune,
 }
 
-/// A stored object `locks/PURPOSE-TIME-RANDOM`.
+/// A lock on the repository, stored as the object `locks/PURPOSE-TIME-RANDOM`.
 pub(crate) struct RepositoryLock<'a> {
     store: Arc<dyn ObjectStore>,
-    /// The store without retries during an outage.
+    /// The same store as `store`, but it fails at once during an outage instead of retrying.
     direct: &'a dyn ObjectStore,
     outage_retry: &'a OutageRetry,
     begun: Instant,
@@ -52,18 +52,19 @@ impl<'a> RepositoryLock<'a> {
         Ok(Self { store, direct: &**direct, outage_retry, begun, purpose, key })
     }
 
-    /// Runs `work` unless a conflicting lock exists, and unlocks. Locks count as dead from
-    /// `lifetime` after their last renewal.
+    /// Runs `work` unless a conflicting lock exists, and then releases this lock. Other locks expire `lifetime` after
+    /// their last renewal.
     pub(crate) async fn around<T>(
         &self,
         lifetime: Duration,
         work: impl Future<Output = Result<T, BackupError>>,
     ) -> Result<T, BackupError> {
         let guarded = async {
-            // The second listing finds the new key of a lock renewed during the first listing.
+            // List the locks twice: a renewal changes a lock's key, so the first listing can miss a lock that is
+            // renewed meanwhile.
             self.clear_others(lifetime).await?;
             self.clear_others(Duration::MAX).await?;
-            // A renewal that is cut short would leave a lock behind.
+            // After the work, wait for any renewal in progress. Cancelling it would leave a lock object behind.
             let work = async { (work.await, self.key.lock().await).0 };
             tokio::select! {
                 done = work => done,
@@ -71,18 +72,20 @@ impl<'a> RepositoryLock<'a> {
             }
         };
         let done = guarded.await;
-        // If the run has failed, perhaps from an outage, unlock without waiting for the store a second time.
+        // If the work failed, perhaps because of an outage, unlock without retries, so as not to wait for the store a
+        // second time.
         let store = if done.is_ok() { &*self.store } else { self.direct };
         let _expires_otherwise = store.delete(&self.key.lock().await).await;
         done
     }
 
-    /// Succeeds if no conflicting run has begun since the lock was stored.
+    /// Checks that the lock object still exists, which proves that no conflicting command has started since it was
+    /// stored.
     pub(crate) async fn check(&self) -> Result<(), BackupError> {
         require(&*self.store, &self.key.lock().await).await
     }
 
-    /// Checks the lock before each attempt at `request`, since a lock may expire during an outage.
+    /// Sends `request`, retrying during an outage. Checks the lock before each attempt, since it may expire meanwhile.
     pub(crate) async fn guard<F: Future<Output = Result<(), ObjectError>>>(
         &self,
         request: impl Fn() -> F,
@@ -120,7 +123,8 @@ impl<'a> RepositoryLock<'a> {
     }
 
     async fn keep_fresh(&self) -> BackupError {
-        // Count from the start: if the lock's put was delayed by an outage, the lock needs renewing at once.
+        // Time the renewals from before the lock was stored: if an outage delayed that write, the lock needs renewing
+        // at once.
         let mut renewals = interval_at(self.begun + RENEWED_EVERY, RENEWED_EVERY);
         renewals.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -136,7 +140,8 @@ impl<'a> RepositoryLock<'a> {
         let old = std::mem::replace(&mut *key, put(&*self.store, self.purpose).await?);
         require(&*self.store, &old).await?;
         match self.remove(&old).await {
-            // A backup's old locks hinder no other backup, and the next prune removes them.
+            // Tolerate a store that refuses the delete: a backup's stale locks don't block other backups, and the next
+            // prune removes them.
             Err(error) if error.kind() == ErrorKind::Refused && self.purpose == LockPurpose::Create => Ok(()),
             removed => Ok(removed?),
         }
@@ -160,7 +165,8 @@ async fn notes_and_locks(store: &dyn ObjectStore) -> Result<(Vec<LockKey>, Vec<L
     Ok(list(store, LOCKS, LockKey::parse).await?.into_keys().partition(|name| name.word == SEEN))
 }
 
-/// The key of a lock, or of the note on when the lock with these digits was first seen.
+/// The parsed key of a lock, or of a `seen` note, which records when a future-dated lock with the same random digits
+/// was first seen.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct LockKey {
     key: String,
@@ -180,8 +186,8 @@ impl LockKey {
         is_own.then(|| Self { key, word: word.to_owned(), time, digits: digits.to_owned() })
     }
 
-    /// The time from which the lock's age is counted. A lock dated in the future ages from when it was first seen,
-    /// because a live run would soon renew it under another key.
+    /// The time from which the lock's age is measured. A future-dated lock ages from when it was first seen, because a
+    /// live command would soon renew it under another key.
     fn aging_since(&self, notes: &[Self], now: u64) -> Option<u64> {
         if self.time <= now + RENEWED_EVERY.as_secs() {
             return Some(self.time);

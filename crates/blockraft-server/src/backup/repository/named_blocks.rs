@@ -21,11 +21,12 @@ use crate::backup::repository::pack_reader::{SpanBlocks, joins_span};
 
 pub(crate) struct CatalogReferencedBlocks {
     inventory: Arc<PackInventory>,
-    /// The page that was used last comes first.
+    /// An LRU cache of pack pages, keyed by pack and offset, most recently used first.
     pages: Mutex<VecDeque<((PackId, u64), SharedPageRead)>>,
 }
 
-/// Any reader drives the request, since a caller may leave one read unpolled while it awaits another.
+/// The read of one pack page. It is shared so that any waiter can drive it, since a caller may leave one read unpolled
+/// while it awaits another.
 type SharedPageRead = Shared<BoxFuture<'static, Result<Bytes, ObjectError>>>;
 
 impl CatalogReferencedBlocks {
@@ -51,14 +52,16 @@ impl CatalogReferencedBlocks {
         while let Some(span) = spans.try_next().await? {
             for (BlockEntry { name, .. }, block) in span {
                 let block = block.ok_or(BackupError::Incomplete { blocks: 1, first: name })?;
-                // The caller may keep a block for long, which mustn't keep the whole span in memory.
+                // Copy the block's bytes, so that a caller that keeps the block doesn't keep the whole read buffer in
+                // memory.
                 found.insert(name, block.with_copy(block.bytes().to_vec().into()).unwrap_or(block));
             }
         }
         Ok(names.iter().map(|name| found.get(name).cloned()).collect())
     }
 
-    /// Reads the blocks of a span. A long span whose bytes are mostly needed gets its own request.
+    /// Reads neighbouring blocks of one pack. Uses one ranged request if they cover at least a page and half of the
+    /// range, and the page cache otherwise.
     async fn span(&self, entries: Vec<BlockEntry>) -> Result<SpanBlocks, BackupError> {
         let wanted: u64 = entries.iter().map(|entry| u64::from(entry.length)).sum();
         let extent =

@@ -1,9 +1,10 @@
-//! The IPNS keys that a backup without keys leaves out. The catalog has a record for each, so no member is asked.
+//! Lists the IPNS keys that a backup omits when it stores no keys. The catalog records each key's name, so no member
+//! needs to be asked.
 
 use blockraft_catalog::ReservedReferenceKind;
 use blockraft_catalog::dump::DumpPage;
 
-/// The names of the keys that this page records.
+/// The names of the IPNS keys recorded on a dump page, except deleted ones.
 pub(crate) fn on_page(page: &DumpPage) -> Vec<String> {
     let references = page.references().unwrap_or_default().into_iter();
     let records = references.filter(|(label, _)| label.starts_with(ReservedReferenceKind::IpnsKey.prefix()));
@@ -12,7 +13,8 @@ pub(crate) fn on_page(page: &DumpPage) -> Vec<String> {
     records.filter(|(_, is_deleted)| !is_deleted).map(|(name, _)| name).collect()
 }
 
-/// An entry of [`missing_keys`](blockraft_node_core::packs::manifest::BackupManifest::missing_keys) for each name.
+/// Builds an entry of [`missing_keys`](blockraft_node_core::packs::manifest::BackupManifest::missing_keys) for each key
+/// name.
 pub(crate) fn describe(names: &[String], reason: &str) -> Vec<String> {
     names.iter().map(|name| format!("the IPNS key {name:?}, because {reason}")).collect()
 }

@@ -1,4 +1,4 @@
-//! The backups in one object store.
+//! Opens a backup repository in an object store, and lists and finds its backups.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -22,9 +22,9 @@ use crate::backup::repository::{bootstrap_id, catalog_chunks, lock, points};
 /// The backups in an object store. Calls need a tokio runtime with time enabled.
 pub struct Repository {
     pub(crate) store: Arc<dyn ObjectStore>,
-    /// The store without retries during an outage.
+    /// The same store as `store`, but it fails at once during an outage instead of retrying.
     pub(crate) direct: Arc<dyn ObjectStore>,
-    /// The store without timeouts, retries and encryption.
+    /// The underlying store, without the timeout, retry and encryption layers.
     pub(crate) raw: Arc<dyn ObjectStore>,
     key: Option<EncryptionKey>,
     outage_retry: OutageRetry,
@@ -66,7 +66,7 @@ impl Repository {
         Self { progress: Box::new(report), ..self }
     }
 
-    /// Waits for the end of outages of the store, instead of failing.
+    /// Makes requests retry during an outage of the store, instead of failing at once.
     #[must_use]
     pub fn with_outage_retry(self, outage_retry: OutageRetry) -> Self {
         Self { outage_retry, ..self }.layered()
@@ -76,7 +76,8 @@ impl Repository {
         Self { key: Some(key), ..self }.layered()
     }
 
-    /// Encryption is the outer layer, so that a waiting put holds only its ciphertext.
+    /// Wraps the raw store in the retry and encryption layers. Encryption is the outer layer, so that a put waiting to
+    /// be retried keeps only its ciphertext in memory.
     fn layered(self) -> Self {
         let encrypted = |store: Arc<dyn ObjectStore>| -> Arc<dyn ObjectStore> {
             match &self.key {
@@ -101,7 +102,7 @@ impl Repository {
         &self.outage_retry
     }
 
-    /// Treats the locks of other runs as expired at once, instead of ten minutes after their last renewal.
+    /// Treats the locks of other backup commands as expired at once, instead of ten minutes after their last renewal.
     #[must_use]
     pub fn breaking_locks(self) -> Self {
         Self { lock_lifetime: Duration::ZERO, ..self }
@@ -130,7 +131,7 @@ impl Repository {
             }
         }
         if !listing.unreadable.is_empty() {
-            // A prune or a cluster may have removed a manifest after the listing.
+            // Don't report a manifest as damaged if a prune or the cluster removed it after the first listing.
             let ids = list(&*self.store, MANIFESTS, manifest::parse_id).await?;
             listing.unreadable.retain(|(id, _)| ids.contains_key(id));
         }
@@ -146,8 +147,8 @@ impl Repository {
         points::ids(&*self.store).await
     }
 
-    /// Finds the states that belong to a history from which a forced recovery or a takeover has forked.
-    /// [`list`](Self::list) and [`points`](Self::points) include those states.
+    /// Finds the checkpoints and restore points that belong to a history from which a forced recovery or a takeover has
+    /// forked. [`list`](Self::list) and [`points`](Self::points) include those states.
     ///
     /// # Errors
     /// [`BackupError::Store`].
@@ -163,8 +164,8 @@ impl Repository {
         Ok(listing)
     }
 
-    /// The backup or restore point `id`. Without an id: the backups that aren't discarded, followed by the newest
-    /// restore point that isn't discarded, unless it is among the backups.
+    /// Lists only the backup or restore point `id`. Without an id, lists all backups and then the newest restore point,
+    /// unless it is among the backups; discarded states are skipped.
     pub(crate) async fn list_with_point(&self, id: Option<&str>) -> Result<Listing, BackupError> {
         let histories = if id.is_some() { HistoryForks::default() } else { self.histories().await? };
         let is_wanted = |other: &str| id.map_or_else(|| !histories.is_discarded(other), |id| id == other);
@@ -180,7 +181,7 @@ impl Repository {
         Ok(listing)
     }
 
-    /// The last backup or restore point up to `time`, in seconds since 1970. Skips
+    /// Finds the newest backup or restore point at or before `time`, in seconds since 1970. Skips
     /// [discarded](HistoryForks::is_discarded) states.
     ///
     /// # Errors
@@ -192,7 +193,8 @@ impl Repository {
         ids.retain(|id| !histories.is_discarded(id));
         ids.extend(backups.iter().map(|it| it.id.clone()).chain(unreadable.into_iter().map(|(id, _)| id)));
         backups.retain(|backup| backup.time <= time);
-        // The checkpoints of one prefix always form a single sequence.
+        // Fail if the backups don't form a single history. Checkpoints are exempt, because those of one prefix always
+        // do.
         if backups.windows(2).any(|pair| !pair[1].is_checkpoint && !bootstrap_id::continues(&pair[0], &pair[1])) {
             return Err(BackupError::Ambiguous);
         }
@@ -212,7 +214,8 @@ impl Repository {
         if let Some((_, error)) = unreadable.into_iter().next() {
             return Err(error);
         }
-        // The checkpoints after a takeover have later times than those of the original, whatever the clocks say.
+        // Ignore the checkpoints of other clusters: after a takeover, the new cluster's checkpoints always have later
+        // times than the original's, whatever the clocks say.
         if let Some(newest) = backups.last().filter(|newest| newest.is_checkpoint).cloned() {
             backups.retain(|backup| !backup.is_checkpoint || backup.cluster == newest.cluster);
         }
@@ -224,7 +227,7 @@ impl Repository {
         if by_time == by_position { by_time.cloned().ok_or_else(none) } else { Err(BackupError::Ambiguous) }
     }
 
-    /// The catalog of a backup, page by page.
+    /// Streams the catalog dump of a backup, page by page.
     pub fn catalog<'a>(&'a self, backup: &'a BackupManifest) -> BoxStream<'a, Result<DumpPage, BackupError>> {
         catalog_chunks::pages(&*self.store, backup)
     }
@@ -252,14 +255,14 @@ impl fmt::Debug for Repository {
     }
 }
 
-/// The two ways to sort a cluster's backups: by time and by log position. They differ after a wrong clock, or after a
-/// start from an old data directory.
+/// The two ways to sort a cluster's backups: by time and by log position. The two disagree if a clock was wrong, or if
+/// the cluster was started from an old data directory.
 pub(crate) const ORDERS: [fn(&BackupManifest, &BackupManifest) -> Ordering; 2] = [
     |one, other| (one.time, one.position).cmp(&(other.time, other.position)),
     |one, other| (one.position, one.time).cmp(&(other.position, other.time)),
 ];
 
-/// The end of the year 9999, the last that an id can name.
+/// The latest Unix time that a backup id can encode: the end of the year 9999.
 const TIME_MAX: u64 = 253_402_300_799;
 
 /// The maximum number of manifests that are read concurrently.

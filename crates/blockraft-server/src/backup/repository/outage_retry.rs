@@ -1,4 +1,4 @@
-//! Repeats the requests of a long job until an outage of the store has passed.
+//! Retries the object store requests of a long-running job until an outage has passed.
 
 use std::collections::HashSet;
 use std::fmt;
@@ -14,7 +14,8 @@ use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt, stream};
 use tokio::time::{Instant, sleep};
 
-/// How long each request waits for the end of an [outage](ObjectError::is_outage). By default not at all.
+/// A retry policy: how long each request is retried during an [outage](ObjectError::is_outage). The default is no
+/// retries.
 #[derive(Clone)]
 pub struct OutageRetry {
     limit: Duration,
@@ -25,20 +26,21 @@ pub struct OutageRetry {
 type OutageCallback = dyn Fn(&ObjectError, Duration) + Send + Sync;
 
 impl OutageRetry {
-    /// Repeats a request for `limit` after its first failure. `report` gets a failure and the time that is left, at
-    /// most twice a minute.
+    /// Retries each request for up to `limit` after its first failure. `report` is called with the error and the
+    /// remaining time, at most twice a minute.
     pub fn new(limit: Duration, report: impl Fn(&ObjectError, Duration) + Send + Sync + 'static) -> Self {
         Self { limit, report: Arc::new(report), reported_at: Arc::default() }
     }
 
-    /// Wraps `store`, so that its requests are retried during an outage. A listing keeps a 16-byte digest for each
-    /// object.
+    /// Wraps `store`, so that its requests are retried during an outage. A listing uses 16 bytes of memory per object,
+    /// to skip duplicates after a retry.
     #[must_use]
     pub fn around(&self, store: Arc<dyn ObjectStore>) -> Arc<dyn ObjectStore> {
         if self.limit.is_zero() { store } else { Arc::new(RetryingStore { store, outage_retry: self.clone() }) }
     }
 
-    /// Pauses before the next attempt, or returns `error`. `since` keeps the time of the request's first failure.
+    /// Sleeps before the next attempt, or returns `error` if it isn't an outage or the time limit has passed. `since`
+    /// stores the time of the request's first failure.
     pub(crate) async fn wait(&self, error: ObjectError, since: &mut Option<Instant>) -> Result<(), ObjectError> {
         if !error.is_outage() || self.limit.is_zero() {
             return Err(error);
@@ -129,7 +131,8 @@ impl ObjectStore for RetryingStore {
     }
 }
 
-/// A listing that restarts after an outage, and returns no object twice. `ObjectStore` promises no listing order.
+/// A listing that restarts after an outage, and skips the objects that it has already returned. It can't resume at a
+/// key, because `ObjectStore` promises no listing order.
 struct RetryingListing {
     of: RetryingStore,
     prefix: String,

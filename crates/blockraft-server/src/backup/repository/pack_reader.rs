@@ -1,4 +1,5 @@
-//! Reads and hashes blocks from packs. Neighbours in a pack share a request, whose range is called a span.
+//! Reads blocks from packs and verifies their hashes. Neighbouring blocks in a pack are read with one ranged request,
+//! called a span.
 
 use std::sync::Arc;
 
@@ -11,11 +12,12 @@ use crate::backup::repository::entries::{BlockEntry, SortedEntries};
 use crate::backup::repository::error::BackupError;
 use crate::backup::repository::inventory::PackInventory;
 
-/// The entries of a span with their blocks; `None` for a damaged or missing copy.
+/// The result of one ranged read from a pack: each entry with its block, or `None` if that copy is damaged or missing.
 pub(crate) type SpanBlocks = Vec<(BlockEntry, Option<Block>)>;
 
 impl PackInventory {
-    /// Reads the copies in a list that is sorted by location, and prefetches a few spans.
+    /// Streams the `wanted` blocks, one ranged read at a time, with a few reads prefetched. `wanted` must be sorted by
+    /// location.
     pub(crate) fn spans(
         self: &Arc<Self>,
         wanted: &SortedEntries,
@@ -42,7 +44,8 @@ impl PackInventory {
         Ok(entries.iter().copied().zip(blocks.into_iter().map(Result::ok)).collect())
     }
 
-    /// Replaces the bad copies of a span by copies from other packs, where any are good.
+    /// Replaces each damaged or missing block in `span` with an intact copy from elsewhere in the repository, if there
+    /// is one.
     pub(crate) async fn repair(&self, mut span: SpanBlocks) -> Result<SpanBlocks, BackupError> {
         for (bad, block) in &mut span {
             let mut others = if block.is_none() { self.copies.find(&bad.name)? } else { Vec::new() };
@@ -55,7 +58,7 @@ impl PackInventory {
     }
 }
 
-/// Whether `next` is read together with the entries before.
+/// Whether the block `next` can be read in the same ranged request as the blocks in `span`.
 pub(crate) fn joins_span(span: &[BlockEntry], next: &BlockEntry) -> bool {
     span.first().zip(span.last()).is_some_and(|(first, last)| {
         next.group == first.group
@@ -69,7 +72,8 @@ const SPAN_BYTES_MAX: u64 = 8 << 20;
 
 const SPAN_BLOCKS_MAX: usize = 8_192;
 
-/// Reading up to this many unneeded bytes is cheaper than another request.
+/// The maximum gap between two blocks of one ranged read. Reading this many unneeded bytes is cheaper than another
+/// request.
 const GAP_BYTES_MAX: u64 = 256 << 10;
 
 const SPANS_AHEAD: usize = 4;

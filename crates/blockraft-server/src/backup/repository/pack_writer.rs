@@ -15,11 +15,11 @@ pub(crate) struct PackWriter {
     check: PackUploadCheck,
     open: Option<OpenPack>,
     uploads: JoinSet<Result<(), BackupError>>,
-    /// The bytes of all closed packs and their indexes.
+    /// The total size of the packs finished so far, and of their indexes.
     bytes: u64,
 }
 
-/// When a pack counts as stored.
+/// How the upload of a pack is confirmed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum PackUploadCheck {
     Acknowledged,
@@ -59,7 +59,8 @@ impl PackWriter {
             let id = PackId(rand::random());
             self.uploads.spawn(async move {
                 let key = id.pack_key();
-                // An unshared pack is encrypted in place.
+                // Clone the pack only if it will be read back, because only an unshared buffer can be encrypted in
+                // place.
                 let expected = (check == PackUploadCheck::ReadBack).then(|| pack.clone());
                 store.put(&key, pack).await?;
                 if let Some(pack) = expected
@@ -77,7 +78,7 @@ impl PackWriter {
     }
 }
 
-/// Tests fill many packs with few blocks.
+/// The maximum size of a pack. Small in tests, so that a few blocks fill many packs.
 const PACK_BYTES_MAX: usize = if cfg!(test) { 2 << 10 } else { 32 << 20 };
 
 /// The maximum number of uploads in flight while the next pack fills.

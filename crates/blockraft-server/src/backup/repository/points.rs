@@ -1,4 +1,5 @@
-//! The restore points in a cluster's prefix. There are many, so only single manifests are read.
+//! Lists the restore points in a cluster's bucket prefix. There can be many, so a manifest is read only when it is
+//! needed.
 
 use blockraft_node_core::packs::layout::{POINTS, PackFormatError, list, read};
 use blockraft_node_core::packs::manifest::{self, BackupManifest};
@@ -6,12 +7,12 @@ use blockraft_objects::ObjectStore;
 
 use crate::backup::repository::error::BackupError;
 
-/// The ids of all points, oldest first.
+/// The ids of all restore points, oldest first.
 pub(crate) async fn ids(store: &dyn ObjectStore) -> Result<Vec<String>, BackupError> {
     Ok(list(store, POINTS, manifest::parse_id).await?.into_keys().collect())
 }
 
-/// The id and the manifest of the newest point that satisfies `is_wanted`.
+/// The id and the manifest of the newest restore point whose id satisfies `is_wanted`.
 pub(crate) async fn find(
     store: &dyn ObjectStore,
     is_wanted: impl Fn(&str) -> bool,

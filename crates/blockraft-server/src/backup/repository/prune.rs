@@ -28,30 +28,30 @@ pub struct PruneReport {
     pub removed: Vec<String>,
     /// The number of remaining backups.
     pub kept: usize,
-    /// By how many bytes the repository has shrunk.
+    /// The net number of bytes that the prune freed.
     pub freed_bytes: u64,
-    /// The ids of the backups that stay only because they are the last with a peer or IPNS key.
+    /// The ids of the backups that are kept only because they are the newest to contain some peer or IPNS key.
     pub kept_for_keys: Vec<String>,
 }
 
-/// The packs to remove. Packs in neither list stay.
+/// The packs that a prune deletes outright, and those that it rewrites. Packs in neither list are kept.
 struct PrunePlan {
     unused: Vec<StoredPack>,
     rewritten: Vec<StoredPack>,
-    /// One copy of each needed block of the rewritten packs, sorted by location.
+    /// The blocks to copy out of the rewritten packs: one copy of each block that is still needed, sorted by location.
     moved: SortedEntries,
 }
 
 #[derive(Default)]
 struct PackUsage {
-    /// The bytes of the needed blocks in the pack.
+    /// The total size of the pack's blocks that a retained backup still needs.
     bytes: u64,
     has_duplicates: bool,
 }
 
 impl Repository {
-    /// A dry run of [`prune`](Self::prune), without the number of bytes. It makes the checks that precede the first
-    /// deletion, including the one for locks.
+    /// A dry run of [`prune`](Self::prune), which doesn't compute the freed bytes. It makes the same checks as a prune
+    /// does before its first deletion, including the check for conflicting locks.
     ///
     /// # Errors
     /// See [`BackupError`].
@@ -63,7 +63,7 @@ impl Repository {
         Ok(pruned)
     }
 
-    /// Removes backups according to `retention`, and the leftovers of interrupted runs.
+    /// Removes backups according to `retention`, and the leftovers of interrupted backups and prunes.
     ///
     /// # Errors
     /// See [`BackupError`]. No object is removed while a retained backup is unreadable or inconsistent, or lacks
@@ -101,7 +101,7 @@ impl Repository {
         Ok(PruneReport { freed_bytes: freed_bytes.saturating_sub(written), ..pruned })
     }
 
-    /// The backups that stay, and the result of a prune, without the number of bytes.
+    /// Applies `retention`. Returns the backups to keep, and a report whose `freed_bytes` is still 0.
     async fn select(&self, retention: &RetentionPolicy) -> Result<(Vec<BackupManifest>, PruneReport), BackupError> {
         let listing = self.list().await?;
         let all = listing.backups.clone();
@@ -119,7 +119,7 @@ impl Repository {
         Ok((kept, pruned))
     }
 
-    /// Checks the backups that stay, and decides what happens to each pack.
+    /// Checks the backups to keep, and decides for each pack whether it is kept, rewritten or deleted.
     async fn prepare_prune(
         &self,
         kept: &[BackupManifest],
@@ -130,7 +130,8 @@ impl Repository {
         Ok((inventory, plan))
     }
 
-    /// A bit for each copy in the inventory, set for the first copy of each block in `backups`.
+    /// Returns a bitmap over the inventory's block copies, in which the first copy of each block used by `backups` is
+    /// set.
     async fn needed(&self, inventory: &PackInventory, backups: &[BackupManifest]) -> Result<Vec<u8>, BackupError> {
         let mut bits = vec![0; inventory.copies.count.div_ceil(8) as usize];
         for backup in backups {
@@ -192,7 +193,7 @@ impl Repository {
     }
 }
 
-/// Whether a backup or a prune could have written `key`, in the clear or encrypted.
+/// Whether `key` is an object key that a backup or a prune could have written, with or without encryption.
 pub(crate) fn is_own(key: &str) -> bool {
     match key.strip_suffix(SUFFIX).unwrap_or(key).split_once('/') {
         Some((PACKS, name)) => name.strip_suffix(".car").and_then(PackId::parse).is_some(),
@@ -209,8 +210,8 @@ fn backup_of_chunk(name: &str) -> Option<String> {
     manifest::parse_id(id).filter(|_| is_number || number == swarm_keys::SUFFIX)
 }
 
-/// Plans to rewrite mostly unused packs, and packs with duplicates, because only a read shows which of two copies is
-/// intact.
+/// Decides which packs to delete or rewrite. Mostly unused packs are rewritten, and so are packs with duplicate blocks,
+/// because only a read shows which of two copies is intact.
 fn plan(inventory: &PackInventory, needed: &[u8]) -> std::io::Result<PrunePlan> {
     let needed_blocks = || {
         let mut next = 0;

@@ -1,8 +1,9 @@
-//! Rereads a share of the packs before a backup reuses them, and drops damaged copies from their indexes.
+//! Scrubs some of the packs before a backup reuses them: rereads them, and drops damaged blocks from their indexes.
 //!
-//! Pack ids are random, so a range of ids is a fair share of the bytes. Each backup continues where the previous one
-//! stopped, and records its own end in its manifest. It covers the part of the id range that corresponds to the time since
-//! then, so a round takes [`ROUND_SECONDS`] however often backups run and however the repository grows.
+//! Pack ids are random, so a fraction of the id range covers about the same fraction of the bytes. Each backup
+//! continues at the id where the previous one stopped, and records in its manifest where it stopped. The range is
+//! proportional to the time since the previous backup, so a full pass takes [`ROUND_SECONDS`] however often backups run
+//! and however the repository grows.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -22,12 +23,12 @@ use crate::backup::repository::opened::Repository;
 
 /// The result of [`Repository::recheck`].
 pub(crate) struct PackRecheckReport {
-    /// The progress to record in the new manifest.
+    /// Where the check stopped, to be recorded in the new backup's manifest.
     pub(crate) record: PackRecheckProgress,
     pub(crate) bytes: u64,
     /// The keys of the packs that have lost a block.
     pub(crate) damaged: Vec<String>,
-    /// The inventory, unless an index has changed since it was loaded.
+    /// The pack inventory, for the caller to reuse; `None` if the check has rewritten an index, which makes it stale.
     pub(crate) inventory: Option<Arc<PackInventory>>,
 }
 
@@ -40,7 +41,8 @@ pub(crate) enum UnreadablePackPolicy {
 }
 
 impl Repository {
-    /// Rereads the packs that are due at `time`, and those with an unexpected length. The caller holds a lock.
+    /// Rereads the packs that are due for a check at `time`, and those with an unexpected size. The caller must hold a
+    /// repository lock.
     pub(crate) async fn recheck(&self, time: u64) -> Result<PackRecheckReport, BackupError> {
         let backups = self.list().await?.backups;
         let previous = backups.iter().filter_map(|backup| backup.recheck).max_by_key(|record| record.number);
@@ -119,7 +121,8 @@ impl Repository {
     }
 }
 
-/// The bytes of a pack; none if it is missing or counts as lost.
+/// Reads a whole pack. Returns empty bytes if the pack is missing, or if it is unreadable and `on_unreadable` allows
+/// dropping its blocks.
 async fn read_pack(
     store: &dyn ObjectStore,
     pack: StoredPack,
@@ -130,7 +133,7 @@ async fn read_pack(
         Err(error) if on_unreadable == UnreadablePackPolicy::DropBlocks && may_be_damage(&error) => {}
         result => return result.map(Option::unwrap_or_default),
     }
-    // The pack counts as damaged only if it fails again while the store can serve another object.
+    // Treat the pack as damaged only if the store can serve another object, and a second read of the pack fails too.
     read(store, &pack.id.index_key(), 0..1).await?;
     match read(store, &key, 0..pack.bytes).await {
         Err(error) if may_be_damage(&error) => Ok(Bytes::new()),
@@ -138,12 +141,14 @@ async fn read_pack(
     }
 }
 
-/// A refused pack, such as one with wrong permissions or in an archive class, is probably intact, and older backups need it.
+/// Whether a read error may mean that the pack is damaged. If access is refused, as with wrong permissions or an
+/// archive storage class, the pack is probably intact, and older backups need it.
 fn may_be_damage(error: &ObjectError) -> bool {
     !error.is_outage() && error.kind() != ErrorKind::Refused
 }
 
-/// The numbers of the packs that are due at `time`, and the record of that choice.
+/// Chooses the packs to reread at `time`. Returns their indexes in `packs`, and the progress record from which the next
+/// backup continues.
 pub(crate) fn share(
     packs: &[StoredPack],
     previous: Option<PackRecheckProgress>,
@@ -172,13 +177,15 @@ pub(crate) fn share(
 
 pub(crate) const DAY_SECONDS: u64 = 86_400;
 
-/// The time in which every pack is reread.
+/// The period within which every pack is reread once.
 const ROUND_SECONDS: u64 = 30 * DAY_SECONDS;
 
-/// Limits a run to a quarter of the packs. So weekly backups still finish a round in time.
+/// The maximum time since the previous backup that is used to choose how much to reread. It limits a backup to a
+/// quarter of the packs, which still lets weekly backups cover all packs in time.
 const SHARE_SECONDS_MAX: u64 = ROUND_SECONDS / 4;
 
-/// Every run rereads at least this many bytes, so it rereads a small repository completely. Tests have small packs.
+/// The minimum number of bytes that each backup rereads, so a small repository is reread completely. Lower in tests,
+/// whose packs are small.
 pub(crate) const SHARE_BYTES_MIN: u64 = if cfg!(test) { 16 << 10 } else { 1 << 30 };
 
 /// The maximum number of packs that are read concurrently.

@@ -1,4 +1,4 @@
-//! Reads blocks back: all blocks of a backup, or single blocks by name.
+//! Reads blocks from a repository: all blocks of one backup, or single blocks by multihash.
 
 use std::sync::Arc;
 
@@ -13,24 +13,24 @@ use crate::backup::repository::inventory::{PackInventory, RebuiltIndexPolicy};
 use crate::backup::repository::named_blocks::CatalogReferencedBlocks;
 use crate::backup::repository::opened::Repository;
 
-/// The blocks of a backup that have no good copy.
+/// The blocks of a backup that have no intact copy.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct MissingBlocks {
-    /// Their number.
+    /// The number of missing blocks.
     pub blocks: u64,
-    /// One of the blocks.
+    /// One of the missing blocks, as an example.
     pub first: Option<Multihash>,
 }
 
-/// What a backup or a restore does about blocks without a good copy.
+/// What a backup or a restore does about blocks that have no intact copy.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum OnMissingBlocks {
     /// Fails with [`BackupError::Incomplete`] or [`BackupError::Lost`].
     #[default]
     Fail,
-    /// Copies all other blocks.
+    /// Skips the missing blocks, and copies all others.
     GoOn,
 }
 
@@ -52,7 +52,7 @@ impl MissingBlocks {
 }
 
 impl Repository {
-    /// Puts the blocks of `backup` that `destination` doesn't have yet. Every block is hashed.
+    /// Copies to `destination` the blocks of `backup` that it doesn't have yet, and verifies the hash of each.
     ///
     /// # Errors
     /// See [`BackupError`].

@@ -9,12 +9,13 @@ use crate::backup::repository::error::BackupError;
 use crate::backup::repository::lineage;
 use crate::backup::repository::opened::{Listing, ORDERS};
 
-/// The rules of a prune. By default, all backups stay.
+/// The rules that decide which backups a prune keeps. By default, all are kept.
 ///
-/// A backup stays if any rule matches. The newest backup of each cluster is removed only [by name](Self::remove), and
-/// so is the newest that has no [lost blocks](BackupManifest::lost_blocks). The last backup with a peer or IPNS key
-/// stays until a later one has keys, and none [missing](BackupManifest::missing_keys). Each [bootstrap
-/// id](BackupManifest::formation) counts as a cluster, and so do the backups without one.
+/// A backup is kept if any rule matches. The newest backup of each cluster is removed only [by name](Self::remove), and
+/// so is the newest that has no [lost blocks](BackupManifest::lost_blocks). The newest backup that contains a given
+/// peer or IPNS key is kept until a later backup includes keys, with none [missing](BackupManifest::missing_keys). Each
+/// [bootstrap id](BackupManifest::formation) is treated as a separate cluster, and so are the backups without a
+/// bootstrap id.
 #[derive(Clone, Debug, Default)]
 #[must_use]
 pub struct RetentionPolicy {
@@ -40,9 +41,9 @@ impl RetentionPolicy {
 
     /// Counts a restored cluster and its [ancestors](BackupManifest::ancestors) as one cluster, so that their backups expire too.
     ///
-    /// They stay separate while their history has a fork: an original has a backup that is newer than the restored
-    /// state, or two clusters that were restored from it have backups. An ancestor's last backup stays while it has an
-    /// IPNS key that the restored cluster lacks.
+    /// The clusters are still treated separately while their history has a fork: an original has a backup that is newer
+    /// than the restored state, or two clusters that were restored from it have backups. An ancestor's last backup
+    /// stays while it has an IPNS key that the restored cluster lacks.
     pub fn across_restores(self) -> Self {
         Self { crosses_restores: true, ..self }
     }
@@ -64,7 +65,7 @@ impl RetentionPolicy {
         if let Some(id) = self.removed.difference(&ids).next() {
             return Err(BackupError::Unknown { id: id.clone() });
         }
-        // The blocks that an unreadable backup needs are unknown.
+        // Refuse to prune while an unreadable backup is retained, since it is unknown which blocks it needs.
         if let Some((_, error)) = unreadable.into_iter().find(|(id, _)| !self.removed.contains(id)) {
             return Err(error);
         }
@@ -83,8 +84,8 @@ impl RetentionPolicy {
         Ok((backups, ids.into_iter().collect()))
     }
 
-    /// The backups of each cluster, newest first, once for each of the [`ORDERS`]. Leaves out the backups removed by
-    /// name.
+    /// Groups the backups by cluster, newest first. Each cluster gets one list for each of the [`ORDERS`]. Backups that
+    /// are explicitly removed by id are left out.
     pub(crate) fn histories<'a>(&self, backups: &'a [BackupManifest]) -> Vec<Vec<&'a BackupManifest>> {
         let backups = Vec::from_iter(backups.iter().filter(|backup| !self.removed.contains(&backup.id)));
         let sorted = ORDERS.map(|order| {
@@ -116,7 +117,7 @@ impl RetentionPolicy {
     }
 }
 
-/// The time of the newest backup that has reached `limit`, by the rule of [`RetentionPolicy::keep_within`].
+/// The time of the newest backup whose age is at least `limit`, by the rule of [`RetentionPolicy::keep_within`].
 fn last_expired(backups: &[BackupManifest], now: u64, limit: Duration) -> Option<u64> {
     let times = BTreeSet::from_iter(backups.iter().map(|backup| backup.time.min(now)));
     let mut times = Vec::from_iter(times);

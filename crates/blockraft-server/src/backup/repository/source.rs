@@ -1,4 +1,4 @@
-//! The cluster that a backup reads.
+//! The interface through which a backup reads a cluster.
 
 use std::fmt;
 
@@ -9,24 +9,24 @@ use bytes::Bytes;
 
 use crate::backup::repository::error::ErrorSource;
 
-/// Dumps of a catalog, and their blocks.
+/// Supplies the data for a backup: catalog dumps, and the blocks that they list.
 #[async_trait]
 pub trait BackupSource: Send + Sync {
-    /// The cluster.
+    /// The id of the cluster that is backed up.
     fn cluster(&self) -> ClusterId;
 
-    /// The cluster's time in seconds since 1970, which dates the backup. With `None`, this machine's clock does.
+    /// The cluster's Unix time in seconds, used as the backup's timestamp. With `None`, the local clock is used.
     async fn time(&self) -> Option<u64> {
         None
     }
 
-    /// A page of the dump. Page 0 begins a new dump, and later pages are asked for in order.
+    /// Returns one page of the catalog dump. Page 0 begins a new dump, and later pages are requested in order.
     async fn page(&mut self, number: u64) -> Result<BackupSourcePage, ErrorSource>;
 
-    /// The blocks with these names and lengths, in order; `None` for a block that was deleted since the dump, or
-    /// that is lost for certain. A block that is out of reach for now is an error.
+    /// Returns the blocks with these multihashes and lengths, in order; `None` for a block that was deleted since the
+    /// dump, or is known to be lost. A temporarily unreachable block is an error.
     ///
-    /// A call names a single block, or at most 512 blocks of 4 MiB in all.
+    /// A call requests either a single block, or at most 512 blocks with a total size of at most 4 MiB.
     async fn blocks(&self, wanted: Vec<(Multihash, u32)>) -> Result<Vec<Option<Block>>, ErrorSource>;
 
     /// The peer and IPNS keys, and a message for each missing key. Only an encrypted repository asks for them.
@@ -40,13 +40,13 @@ pub trait BackupSource: Send + Sync {
 pub struct SwarmKey {
     /// The name of the key.
     pub name: String,
-    /// A member that had the key.
+    /// A member that had the key when the backup was made.
     pub holder: NodeId,
     secret: Vec<u8>,
 }
 
 impl SwarmKey {
-    /// `secret` has the format of `ipfs key export`.
+    /// Creates a key. `secret` has the format of `ipfs key export`.
     #[must_use]
     pub const fn new(name: String, holder: NodeId, secret: Vec<u8>) -> Self {
         Self { name, holder, secret }

@@ -9,19 +9,21 @@ use crate::backup::repository::error::BackupError;
 use crate::backup::repository::opened::Repository;
 use crate::backup::repository::source::{BackupSource, SwarmKey};
 
-/// An encrypting store. Only this type asks a source for keys and serializes them.
+/// The object store of an encrypted repository. Only this type asks a source for secret keys and serializes them, so
+/// they are never stored unencrypted.
 pub(crate) struct KeyStore<'a>(&'a dyn ObjectStore);
 
-/// The name, the holder and the secret of a key.
+/// A key as it is stored: its name, the id of a member that had it, and its secret.
 type StoredSwarmKey = (String, u64, Vec<u8>);
 
 impl<'a> KeyStore<'a> {
-    /// `None` for an unencrypted repository.
+    /// Returns the key store of `repository`, or `None` if the repository is unencrypted.
     pub(crate) fn of(repository: &'a Repository) -> Option<Self> {
         repository.is_encrypted().then(|| Self(&*repository.store))
     }
 
-    /// Stores the keys of `source`, and notes them in `backup`. Returns the bytes written.
+    /// Stores the peer and IPNS keys of `source`, and records them in the manifest `backup`. Returns the number of
+    /// bytes written.
     pub(crate) async fn save(self, source: &dyn BackupSource, backup: &mut BackupManifest) -> Result<u64, BackupError> {
         let (keys, missing) = source.swarm_keys().await;
         backup.missing_keys = missing;
@@ -57,11 +59,12 @@ impl Repository {
         Ok(stored.into_iter().map(|(name, holder, secret)| SwarmKey::new(name, NodeId(holder), secret)).collect())
     }
 
-    /// The keys that a cluster may still need, each with the newest backup that has it. `history` is newest first.
+    /// Finds the peer and IPNS keys that a cluster may still need, each with the newest backup that has it. `history`
+    /// is newest first.
     ///
-    /// The search in a cluster ends with the first backup that has all keys of its time, since that cluster deleted any
-    /// other key on purpose. It continues for the IPNS keys of the cluster's ancestors, which a restore may have left
-    /// out. It skips damaged keys, so that they can be pruned.
+    /// The search through one cluster's backups stops at the newest one with no missing keys, since a key found only in
+    /// older backups was deleted on purpose. It continues for the IPNS keys of the cluster's ancestors, which a restore
+    /// may have left out. It skips damaged keys, so that they can be pruned.
     ///
     /// # Errors
     /// See [`BackupError`].
@@ -99,7 +102,8 @@ fn object_key(id: &str) -> String {
     format!("{CATALOGS}/{id}.{SUFFIX}")
 }
 
-/// Replaces the chunk number in the object's key, so that the keys are pruned with the catalog.
+/// The suffix of the object that stores a backup's peer and IPNS keys. It takes the place of a catalog chunk's number,
+/// so that the object is pruned with the catalog.
 pub(crate) const SUFFIX: &str = "keys";
 
 /// The name of a member's peer key.

@@ -13,7 +13,7 @@ use crate::backup::repository::opened::{Listing, Repository};
 use crate::backup::repository::recheck::UnreadablePackPolicy;
 use crate::backup::repository::restore::OnMissingBlocks;
 
-/// How much a verification does.
+/// How thoroughly backups are verified.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum VerifyDepth {
@@ -21,7 +21,8 @@ pub enum VerifyDepth {
     Names,
     /// Also hashes every block.
     Blocks,
-    /// Also makes the indexes list exactly the intact copies, so that the next backup copies the other blocks again.
+    /// Also rewrites the pack indexes to list exactly the intact blocks, so that the next backup uploads the damaged
+    /// ones again.
     Repair,
 }
 
@@ -29,14 +30,14 @@ pub enum VerifyDepth {
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct VerifyReport {
-    /// The id of each backup, and any obstacle to a restore.
+    /// The id of each backup, with the error that would prevent its restore, if any.
     pub backups: Vec<(String, Result<(), BackupError>)>,
     /// The keys of damaged or missing packs, and of damaged indexes.
     pub damaged: BTreeSet<String>,
     /// If the newest checkpoint or restore point is damaged: the [newest intact](Repository::newest_intact) one.
     pub fallback: Option<BackupManifest>,
-    /// By id, the [missing keys](BackupManifest::missing_keys) of each backup that has left any out. Checkpoints never have keys,
-    /// and aren't listed.
+    /// By backup id, the [missing keys](BackupManifest::missing_keys) of each backup that has left any out. Checkpoints
+    /// never have keys, and aren't listed.
     pub missing_keys: BTreeMap<String, Vec<String>>,
 }
 
@@ -53,7 +54,8 @@ impl Repository {
         if depth == VerifyDepth::Repair {
             self.refuse_bucket().await?;
         }
-        // Manifests first: the packs of a backup are older than its manifest.
+        // List manifests before packs: a backup writes its packs first, so the packs of every listed backup are then
+        // found.
         let Listing { backups, unreadable } = self.list_with_point(None).await?;
         if backups.is_empty() && unreadable.is_empty() {
             return Err(BackupError::Empty);
@@ -73,7 +75,8 @@ impl Repository {
         let mut missing_keys = BTreeMap::new();
         for backup in backups {
             let missing = self.missing_blocks(&backup, &intact_entries).await;
-            // An unencrypted backup of release 0.7.0 doesn't list its missing keys.
+            // Derive an unencrypted backup's missing keys from its catalog, because release 0.7.0 doesn't list them in
+            // the manifest.
             let is_keyless = !self.is_encrypted() && !backup.is_checkpoint && backup.swarm_keys.is_none();
             let keys = match &missing {
                 Ok(missing) if is_keyless => omitted_keys::describe(&missing.ipns_keys, omitted_keys::NOT_ENCRYPTED),
@@ -96,7 +99,8 @@ impl Repository {
         if results.is_empty() {
             return Err(BackupError::Replaced);
         }
-        // An interrupted prune also leaves indexes without a pack, but no incomplete backup.
+        // Report missing packs only if a backup is incomplete, because an interrupted prune also leaves indexes without
+        // a pack.
         if results.iter().any(|(_, result)| matches!(result, Err(BackupError::Incomplete { .. }))) {
             damaged.extend(inventory.orphans.iter().map(|id| id.pack_key()));
         } else if !damaged.is_empty() {
@@ -117,7 +121,7 @@ impl Repository {
         Ok(VerifyReport { backups: results, damaged, fallback, missing_keys })
     }
 
-    /// The state that [`newest_intact`](Self::newest_intact) finds, which may be a restore point.
+    /// Returns the saved state that [`newest_intact`](Self::newest_intact) finds, which may be a restore point.
     ///
     /// # Errors
     /// As [`newest_intact`](Self::newest_intact).

@@ -11,18 +11,20 @@ use crate::dag::walk::{LinkLookup, MissingDagNode, MissingDagNodePart};
 use crate::reader::CatalogReader;
 use crate::storage::consistent_view::{ReadRowError, link_lookup_in};
 
-/// A walk along the recorded links, depth first and in short steps.
+/// A depth-first walk of a DAG along the links recorded in the catalog, run in short steps.
 ///
-/// The walk keeps the links along one path, and remembers up to 2^19 parents. In a DAG with more parents, a repeated
-/// subgraph may be read again, but never so often that the work grows exponentially.
+/// The walk keeps the links along one path, and remembers up to 2^19 visited parent nodes. In a DAG with more parents,
+/// a repeated subgraph may be read again, but never so often that the work grows exponentially.
 #[derive(Debug)]
 pub struct DagCheck {
     ahead: Vec<DagNodeId>,
-    /// The newer and the older half of the remembered parents.
+    /// The visited parent nodes, in a newer and an older generation. When the newer one is full, the older one is
+    /// forgotten.
     followed: [BTreeSet<DagNodeId>; 2],
-    /// The ancestors that still have links in `ahead`, each with the index of its lowest one.
+    /// The ancestors whose links are still on the `ahead` stack, each with the stack index at which its links begin.
     path: Vec<(DagNodeId, usize)>,
-    /// Parents that were on `path` when others were forgotten. Reading them again would multiply the work.
+    /// The parents that were on `path` when a generation of `followed` was dropped. They are never forgotten, since
+    /// revisiting them would multiply the work.
     kept: BTreeSet<DagNodeId>,
     pub(crate) half_max: usize,
     lost: BTreeSet<Multihash>,
@@ -44,13 +46,13 @@ impl DagCheck {
         }
     }
 
-    /// Counts these blocks as missing, although the catalog lists them. The walk still follows their links.
+    /// Treats the blocks in `lost` as missing, even though the catalog lists them. The walk still follows their links.
     #[must_use]
     pub fn with_lost(self, lost: BTreeSet<Multihash>) -> Self {
         Self { lost, ..self }
     }
 
-    /// The missing parts, at most [`LIST_LIMIT_MAX`]; `None` while steps are left.
+    /// Returns up to [`LIST_LIMIT_MAX`] DAG nodes whose block or links are missing; `None` until the walk has finished.
     #[must_use]
     pub fn missing(&self) -> Option<&[MissingDagNode]> {
         (self.ahead.is_empty() || self.missing.len() >= LIST_LIMIT_MAX).then_some(&self.missing)

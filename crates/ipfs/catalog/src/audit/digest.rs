@@ -1,4 +1,4 @@
-//! The digest of the replicated state.
+//! Computes a digest of the catalog's replicated state, which members compare to detect divergence.
 
 use blockraft_blocks::{HashCode, Multihash};
 
@@ -8,12 +8,12 @@ use crate::storage::record::encode;
 use crate::transfer::snapshot::CatalogExport;
 
 impl CatalogExport<'_> {
-    /// A digest that is equal on all intact replicas at this position. `should_continue` is called before each record, and
-    /// cancels the scan by returning false.
+    /// Computes a digest that is equal on all intact replicas at this log position. `should_continue` is called before
+    /// each record, and cancels the scan by returning false.
     ///
-    /// The digest covers position, chain, totals and all current records. It leaves out what depends on a replica's own
-    /// history: the storage slot, the format of the state record, and a partly received snapshot. The chain covers the
-    /// configuration.
+    /// The digest covers the log position, the log's hash chain, the totals and all current records. It leaves out what
+    /// depends on a replica's own history: the storage slot, the format of the state record, and a partly received
+    /// snapshot. The membership is covered through the hash chain.
     ///
     /// # Errors
     /// See [`AuditError`].
@@ -41,5 +41,6 @@ fn hash(bytes: &[u8]) -> [u8; 16] {
     *Multihash::of(HashCode::Blake3, bytes).as_bytes().last_chunk().expect("BLAKE3 gives 32 bytes")
 }
 
-/// Part of the format, because members of different releases compare their digests.
+/// The number of buffered bytes at which the digest's input is hashed. It affects the digest, so it must never change:
+/// members of different releases compare their digests.
 const CHUNK_BYTES: usize = 64 << 10;

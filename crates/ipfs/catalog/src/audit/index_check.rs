@@ -11,7 +11,8 @@ use crate::pins::pin_reader::pins_in;
 use crate::storage::consistent_view::ReadRowError;
 use crate::storage::record::DecodeRecordError;
 
-/// Calls `compare` with each stored count, the recomputed count, and a description of what is counted.
+/// Checks the pin index and its counters. For each count, calls `compare` with the stored value, the recomputed value,
+/// and a description.
 pub(super) fn check_index(scan: AuditScan<'_>, compare: &mut dyn FnMut(u64, u64, &str)) -> Result<(), AuditError> {
     let AuditScan { view, keys, should_continue } = scan;
     let backlog = PinIndexBacklog::load(view, keys)?;

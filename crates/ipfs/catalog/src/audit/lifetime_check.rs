@@ -1,4 +1,4 @@
-//! Checks the expiry index against the pins, and that each retained version of a reference has its pin.
+//! Checks the pin expiry index against the pins, and checks that each retained version of a reference is still pinned.
 
 use crate::audit::scan::{AuditError, AuditScan};
 use crate::lifetimes::records::EXPIRIES;
@@ -8,7 +8,8 @@ use crate::storage::consistent_view::{ReadRowError, pin_in};
 use crate::storage::keys::RecordKind;
 use crate::storage::record::decode;
 
-/// Calls `compare` with each stored count, the recomputed count, and a description of what is counted.
+/// Checks the expiry index and the retained reference versions. For each count, calls `compare` with the stored value,
+/// the recomputed value, and a description.
 pub(super) fn check_lifetimes(scan: AuditScan<'_>, compare: &mut dyn FnMut(u64, u64, &str)) -> Result<(), AuditError> {
     let (AuditScan { view, keys, .. }, damaged) = (scan, |source| ReadRowError::Pin { source });
     let mut expiring = 0;

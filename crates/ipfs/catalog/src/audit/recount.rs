@@ -1,9 +1,10 @@
-//! Recomputes holds, usage and totals from pins, links and charges.
+//! Recomputes the catalog's derived counts from its pins, links and quota charges: the holds, the owners' usage, and
+//! the totals. A hold is a counted reference that protects a block from garbage collection.
 //!
-//! Each record is checked against its neighbours: a pin refers to its root, a held parent to its links, and a
-//! `BlockRefs` record counts the holds on its block. Comparing sums reveals the records that no neighbour accounts for.
-//! Since DAGs have no cycles, no mark phase is needed. Only immediate pins, which leave no record below their roots,
-//! are walked.
+//! Each record is checked against the records that it points to: a pin must refer to its root, a pinned parent must
+//! refer to its children, and a `BlockRefs` record must count the holds on its block. Comparing sums then reveals
+//! records that nothing points to. Since DAGs have no cycles, no mark phase is needed. Only the DAGs of immediate pins
+//! (`Command::Pin`) are walked, because those pins store no record below their roots.
 
 use core::fmt::{Arguments, Debug};
 use std::collections::BTreeMap;
@@ -50,8 +51,8 @@ pub struct RecountReport {
 }
 
 impl CatalogExport<'_> {
-    /// Checks all holds and totals against pins, links and rows, in bounded memory. `should_continue` is called before each
-    /// record, and cancels the scan by returning false.
+    /// Checks all reference counts and totals against the pin, link and block records, in bounded memory.
+    /// `should_continue` is called before each record, and cancels the scan by returning false.
     ///
     /// # Errors
     /// See [`AuditError`]. A record that can't be decoded is reported as an inconsistency, not as an error.
@@ -59,7 +60,8 @@ impl CatalogExport<'_> {
         self.recount_in_windows(WINDOW_BLOCKS, should_continue)
     }
 
-    /// Counts the immediate pins for `window` blocks at a time.
+    /// Runs the recount. To limit memory, it counts the immediate pins (`Command::Pin`) of at most `window` blocks per
+    /// pass.
     pub(crate) fn recount_in_windows(
         &self,
         window: usize,
@@ -160,7 +162,8 @@ impl CatalogRecounter<'_> {
         Ok(sums)
     }
 
-    /// Recounts the sizes of the owner's pins of a root, if `pin` is the first of them. Returns no sizes for the others.
+    /// Recounts and checks the sizes of all of `owner`'s pins with the same root as `pin`. To count each root once, it
+    /// returns empty sizes unless `pin` is the first of those pins.
     fn root_sizes(&mut self, owner: &Owner, pin: &GradualPin) -> Result<RootPinSizeCounts, AuditError> {
         let (AuditScan { view, keys, .. }, mut sizes) = (self.scan, RootPinSizeCounts::default());
         let prefix = keys.roots_by(&pin.root, owner);
@@ -179,7 +182,7 @@ impl CatalogRecounter<'_> {
         Ok(sizes)
     }
 
-    /// Returns the number of private holds.
+    /// Checks the records by which a `HoldMode::Private` pin protects each of its blocks, and returns their number.
     fn private_holds(&mut self, sums: &RecountedPinTotals) -> Result<u64, AuditError> {
         let keys = self.scan.keys;
         let mut of_private_pins = 0;
@@ -239,8 +242,8 @@ impl CatalogRecounter<'_> {
         Ok(())
     }
 
-    /// Checks the `BlockRefs` records in the window after `after`. Returns the end of the window, unless it is the last
-    /// window.
+    /// Checks the `BlockRefs` records of one range of blocks, which starts after `after` and has at most `window`
+    /// immediately pinned blocks. Returns the range's last block, or `None` for the final range.
     fn refs_records(
         &mut self,
         after: Option<Multihash>,
@@ -259,7 +262,7 @@ impl CatalogRecounter<'_> {
                 BlockRefs::decode(record).map_err(|source| ReadRowError::BlockRefs { multihash: name, source })?;
             let mut holders = immediate.remove(&name).unwrap_or(0) + this.shares.held(name, &block_refs)?.len() as u64;
             if has_private_holds {
-                // A pin counts once, even if it holds the block under several codecs.
+                // Count each pin once, even if it covers the block under several codecs.
                 let mut previous = None;
                 this.scan.below(&keys.holds_of(&name), &mut |holder, _| {
                     let pin = holder.first_chunk::<PIN_BYTES>().copied();
@@ -275,7 +278,8 @@ impl CatalogRecounter<'_> {
         Ok(last)
     }
 
-    /// The first `window` blocks after `after` that immediate pins cover, each with the number of these pins.
+    /// Returns the first `window` blocks after `after` that immediate pins (`Command::Pin`) cover, each with the number
+    /// of such pins.
     fn immediate_holds(
         &mut self,
         after: Option<Multihash>,
@@ -284,7 +288,7 @@ impl CatalogRecounter<'_> {
         let (AuditScan { view, keys, .. }, mut holds) = (self.scan, BTreeMap::new());
         self.each(RecordKind::BlockRefs, |this, key, record| {
             let (multihash, []) = split(key)?;
-            // A damaged `BlockRefs` record is reported by the pass over the window.
+            // Skip a damaged `BlockRefs` record here; `refs_records` reports it.
             for (codec, mode) in BlockRefs::decode(record).unwrap_or_default().pins {
                 let covered = if mode == PinMode::Direct {
                     [multihash].into()
@@ -307,8 +311,8 @@ impl CatalogRecounter<'_> {
         Ok(holds)
     }
 
-    /// Adds the upload charges to the usage computed from pins, and compares the sums with the owners' records, which
-    /// come later in key order.
+    /// Checks each owner's stored usage against `usage`, which was computed from the pins, plus the owner's upload
+    /// charges. One scan suffices, since the charges sort before the owner records.
     fn owners(&mut self, mut usage: BTreeMap<Owner, OwnerUsage>) -> Result<(), AuditError> {
         let mut recorded = 0_u64;
         let mut counted = 0;
@@ -340,8 +344,9 @@ impl CatalogRecounter<'_> {
         Ok(())
     }
 
-    /// Adds the garbage to the uncharged bytes of pin requests, and compares the sums with the stored records, which
-    /// come later in key order.
+    /// Checks each owner's stored count of bytes outside the quota against `uncharged`, which was computed from the
+    /// pins, plus the owner's unused uploaded blocks. One scan suffices, since the stored counts sort after the block
+    /// records.
     fn uncharged(&mut self, mut uncharged: BTreeMap<Owner, BytesOutsideQuota>) -> Result<(), AuditError> {
         let (AuditScan { view, keys, .. }, mut listed, mut counted, mut has_origins) = (self.scan, 0_u64, 0, false);
         self.each(RecordKind::Ledger, |this, key, record| {
@@ -431,7 +436,7 @@ impl CatalogRecounter<'_> {
         Ok(amount)
     }
 
-    /// The links of a held DAG node.
+    /// Returns the links of a pinned DAG node. Reports an inconsistency if its block or its links are missing.
     fn links(&mut self, dag_node: &DagNodeId) -> Result<Vec<DagNodeId>, AuditError> {
         if let LinkLookup::Known(links) = link_lookup_in(self.scan.view, self.scan.keys, dag_node)? {
             return Ok(links.as_slice().to_vec());
@@ -491,7 +496,7 @@ impl CatalogRecounter<'_> {
     }
 }
 
-/// The multihash of a key, and the `N` bytes after it.
+/// Splits a record key into its multihash and the final `N` bytes.
 fn split<const N: usize>(key: &[u8]) -> Result<(Multihash, [u8; N]), AuditError> {
     let (name, rest) = key.split_last_chunk().ok_or(damaged(DecodeRecordError::Pin))?;
     Ok((Multihash::from_bytes(name).map_err(|source| damaged(DecodeRecordError::Key { source }))?, *rest))
@@ -504,6 +509,7 @@ const fn damaged(source: DecodeRecordError) -> AuditError {
 const EXAMPLES_MAX: usize = 16;
 const WINDOW_BLOCKS: usize = 1 << 19;
 
-/// The length of a pin id in the key of a hold, without and with the codec.
+/// The length in bytes of the pin id in the key of a `RecordKind::Holds` record. `HOLDER_BYTES` adds the codec that
+/// follows it.
 const PIN_BYTES: usize = 12;
 const HOLDER_BYTES: usize = PIN_BYTES + 8;

@@ -61,5 +61,5 @@ impl AuditScan<'_> {
 
 const PAGE: usize = 1_024;
 
-/// The page size for link records is small, because one record may take 4 MiB.
+/// The number of link records per page. It is small because one record may take 4 MiB.
 const LINKS_PAGE: usize = 16;

@@ -1,6 +1,6 @@
 //! Saturating subtraction from stored counts, which records underflows.
 
-/// How often a count was too low for a subtraction.
+/// The number of times that a stored count was too low for a subtraction.
 ///
 /// An underflow doesn't fail the entry, because every replica would then stop at that entry again after each restart.
 #[derive(Clone, Copy, Debug, Default)]

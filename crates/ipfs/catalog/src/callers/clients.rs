@@ -1,4 +1,4 @@
-//! The sessions and imports of clients, as a snapshot carries them.
+//! The client sessions and open imports, and their encoding in a snapshot.
 
 use crate::callers::imports::{IMPORTS_MAX, OpenImports};
 use crate::callers::sessions::{self, Sessions};
@@ -14,7 +14,7 @@ pub struct Clients {
 }
 
 impl Clients {
-    /// Whether both tables are empty.
+    /// Whether there are neither sessions nor open imports.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.sessions.is_empty() && self.imports.is_empty()
@@ -34,7 +34,7 @@ impl Clients {
     /// For any input, the call takes little more memory than the largest valid tables.
     ///
     /// # Errors
-    /// The bytes are not valid tables, or the tables are larger than a catalog keeps.
+    /// The bytes are not valid tables, or the tables exceed a catalog's limits.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeRecordError> {
         if bytes.first() != Some(&IMPORTS_VERSION) {
             return Ok(Self { sessions: Sessions::decode(bytes)?, imports: OpenImports::default() });

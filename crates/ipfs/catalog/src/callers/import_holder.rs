@@ -7,23 +7,23 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum ImportHolder {
-    /// A client, or any holder of an import from [`Command::OpenImport`](crate::Command::OpenImport).
+    /// A client. Also used for every import that was opened with [`Command::OpenImport`](crate::Command::OpenImport).
     Client,
     /// A node, for an upload that can't outlive the node's process.
     Node,
 }
 
 impl ImportHolder {
-    /// The holder of an import.
+    /// Returns the kind of process that keeps `import` open, as encoded in its id.
     #[must_use]
     pub const fn of(import: ImportId) -> Self {
         if import.number >= FIRST_NUMBER && import.number % 2 == 1 { Self::Node } else { Self::Client }
     }
 
-    /// The id of the import that command `command_number` of the entry `opened` opens.
+    /// Returns the id for an import opened by command number `command_number` of the log entry `opened`.
     ///
-    /// A session records a command's entry, but not its index within the entry. The import's number is therefore
-    /// derived from the request id, if there is one.
+    /// A retry must get the same id, but a session records only a command's entry, not its index within the entry. The
+    /// import's number is therefore derived from the request id, if there is one.
     #[must_use]
     pub fn import(self, opened: LogIndex, command_number: u32, request_id: Option<&RequestId>) -> ImportId {
         let serial = request_id.map_or(u64::from(command_number), |RequestId { session, sequence, .. }| {
@@ -35,11 +35,14 @@ impl ImportHolder {
     }
 }
 
-/// Greater than any command index within an entry, because other imports use that index as their number.
+/// The lowest import number that encodes a holder. It exceeds every command index within an entry, because
+/// `Command::OpenImport` uses that index as the import number.
 const FIRST_NUMBER: u32 = 4_096;
 
-/// The number of possible serial numbers. If two imports of one entry get the same one, the second is rejected.
+/// The number of distinct serial numbers in import ids. If two imports opened by one entry get the same serial number,
+/// the second is rejected.
 const SERIALS: u64 = 1 << 30;
 
-/// 2^64 divided by the golden ratio: neighbouring sessions get distant serial numbers.
+/// The multiplier for Fibonacci hashing, 2^64 divided by the golden ratio. It gives neighbouring sessions distant
+/// serial numbers.
 const SCATTER: u64 = 0x9e37_79b9_7f4a_7c15;

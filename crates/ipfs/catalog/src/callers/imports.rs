@@ -4,16 +4,17 @@
 //! An import that began later protects only those blocks that were put, or reported as present, since the import
 //! began:
 //!
-//! - A block's row records the entry that put it. [`CollectOlder`](crate::DagCommand::CollectOlder) removes no row that
-//!   is newer than the oldest open import.
-//! - Putting a block that is already present resets the age of its row.
-//! - Before a node reports that an older block is present, the node [renews](crate::DagCommand::Renew) the row.
-//! - A block's age is also reset when it loses its last pin, because an import may have found the block while a pin
-//!   held it.
+//! - A block's record stores the log entry that put it. [`CollectOlder`](crate::DagCommand::CollectOlder) removes no
+//!   block that is newer than the oldest open import.
+//! - Putting a block that is already present resets its age.
+//! - Before a node reports that an older block is present, the node [renews](crate::DagCommand::Renew) the block's
+//!   record.
+//! - A block's age is also reset when it loses its last pin, because an import may have found the block while it was
+//!   pinned.
 //!
 //! The table is part of the replicated state. An import stays open until a command ends it. Since the catalog has no
-//! clock, nodes measure the time since an import's last keep-alive. A proposal to expire an import names the last entry
-//! known to have kept the import alive, so that a late proposal can't end an import that was kept alive in the
+//! clock, nodes measure the time since an import's last keep-alive. A proposal to expire an import specifies the last
+//! entry known to have kept the import alive, so that a late proposal can't end an import that was kept alive in the
 //! meantime.
 
 use std::collections::BTreeMap;
@@ -65,7 +66,7 @@ impl OpenImports {
         self.open.iter().map(|(id, last_kept)| (*id, *last_kept))
     }
 
-    /// The entry that opened the newest open import.
+    /// The index of the log entry that opened the newest open import.
     pub(crate) fn newest(&self) -> Option<LogIndex> {
         self.open.keys().next_back().map(|id| id.opened)
     }
@@ -84,14 +85,15 @@ impl OpenImports {
         self.iter().collect()
     }
 
-    /// Rebuilds the table from the output of [`list`](Self::list), also from an untrusted peer.
+    /// Rebuilds the table from the output of [`list`](Self::list). The input is validated, so it may come from an
+    /// untrusted peer.
     pub(crate) fn of_list(list: Vec<(ImportId, LogIndex)>) -> Result<Self, DecodeRecordError> {
         let count = list.len();
         let imports = Self::of(list.into_iter().collect())?;
         if imports.len() < count { Err(DecodeRecordError::Import) } else { Ok(imports) }
     }
 
-    /// The changes to write to an empty table.
+    /// Returns the writes that store all open imports in an empty database table.
     pub(crate) fn changes(&self, keys: KeySpace) -> impl Iterator<Item = Change> {
         self.open.iter().map(move |(id, last_kept)| Change::Set { key: keys.import(id), value: encode(last_kept) })
     }
@@ -202,7 +204,7 @@ impl<'a> ImportTableOverlay<'a> {
 }
 
 impl ChangedImports {
-    /// The changes to write to the table.
+    /// Returns the database writes that persist these import changes.
     pub(crate) fn changes(&self, keys: KeySpace) -> impl Iterator<Item = Change> {
         self.0.iter().map(move |(id, last_kept)| {
             let key = keys.import(id);

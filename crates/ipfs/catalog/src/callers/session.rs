@@ -12,11 +12,11 @@ use crate::storage::record::{DecodeRecordError, decode, encode};
 /// One session, with the outcomes that the client may still ask for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Session {
-    /// The last entry with a command of the session. The session with the lowest index expires first.
+    /// The index of the last log entry with a command of this session. The session with the lowest index expires first.
     pub last_used: LogIndex,
-    /// The client no longer needs the outcomes of commands before this one.
+    /// The lowest sequence number whose outcome the client may still need. Earlier outcomes are discarded.
     pub first_unanswered: SessionSequenceNumber,
-    /// The outcomes from `first_unanswered` on: at most [`PENDING_COMMANDS_MAX`].
+    /// The recorded outcomes of the commands from `first_unanswered` on, at most [`PENDING_COMMANDS_MAX`].
     pub settled: BTreeMap<SessionSequenceNumber, RecordedOutcome>,
 }
 
@@ -25,9 +25,9 @@ pub struct Session {
 pub(crate) enum SessionLookup {
     /// The command was never executed, and may be executed now.
     Nothing,
-    /// The command was carried out before, with this outcome.
+    /// The command was already executed, with this outcome.
     Settled(RecordedOutcome),
-    /// The command must not be carried out.
+    /// The session rejects the command with this outcome, so it must not be executed.
     Refused(Outcome),
 }
 
@@ -36,12 +36,13 @@ impl Session {
         Self { last_used: index, first_unanswered: SessionSequenceNumber(0), settled: BTreeMap::new() }
     }
 
-    /// Registers a command of the entry at `index`, and returns what the session knows about the command. Also returns
-    /// the number of forgotten outcomes.
+    /// Looks up a command from the log entry at `index`, marks the session as used, and discards the outcomes that the
+    /// client has acknowledged. Returns the lookup result, and the number of discarded outcomes.
     pub(crate) fn meet(&mut self, request_id: &RequestId, index: LogIndex) -> (SessionLookup, usize) {
         self.last_used = index;
         let before = self.settled.len();
-        // `min`: an inconsistent request id must not remove the outcome that it asks for.
+        // Cap at the request's own sequence number, so that an inconsistent request id can't discard the outcome that
+        // it asks for.
         self.first_unanswered = self.first_unanswered.max(request_id.first_unanswered.min(request_id.sequence));
         while let Some(acknowledged) = self.settled.first_entry().filter(|first| *first.key() < self.first_unanswered) {
             acknowledged.remove();
@@ -66,7 +67,7 @@ impl Session {
         encode(&SessionRecord { last_used: self.last_used, first_unanswered: self.first_unanswered, runs })
     }
 
-    /// Decodes the output of [`encode`](Self::encode), also from an untrusted peer.
+    /// Decodes the output of [`encode`](Self::encode). The input is validated, so it may come from an untrusted peer.
     pub(crate) fn decode(record: &[u8]) -> Result<Self, DecodeRecordError> {
         let SessionRecord { last_used, first_unanswered, runs } = decode(record)?;
         let mut settled = BTreeMap::new();
@@ -95,7 +96,7 @@ struct SessionRecord {
     runs: Vec<ConsecutiveOutcomes>,
 }
 
-/// Commands with consecutive numbers, carried out by one entry.
+/// The outcomes of commands with consecutive sequence numbers that were executed by the same log entry.
 #[derive(Serialize, Deserialize)]
 struct ConsecutiveOutcomes {
     first: SessionSequenceNumber,
@@ -104,7 +105,7 @@ struct ConsecutiveOutcomes {
 }
 
 impl ConsecutiveOutcomes {
-    /// The number after the last command of the run; `None` on overflow.
+    /// The sequence number that follows the last of these commands; `None` on overflow.
     fn end(&self) -> Option<SessionSequenceNumber> {
         self.first.0.checked_add(self.outcomes.len() as u64).map(SessionSequenceNumber)
     }

@@ -14,10 +14,10 @@ pub(crate) enum StoredOutcomeCode {
     OverQuota = 2,
     OwnerAbsent = 3,
     PinAbsent = 4,
-    /// Also used for every outcome that has no code of its own.
+    /// The command succeeded. This code is also used for every outcome that has no code of its own.
     Done = 5,
     NotAllowed = 6,
-    /// Two outcomes share this code, because no command can have both.
+    /// Stands for both `ImportOpened` and `PinKept`. They can share a code because no command can produce both.
     ImportOpenedOrPinKept = 10,
     ImportsFull = 11,
     PinComplete = 12,
@@ -47,17 +47,18 @@ impl StoredOutcomeCode {
         }
     }
 
-    /// The code in the record of a session; `None` if no request command has that number.
+    /// Converts the `Outcome` stored in a session back to a code; `None` if no code has that number.
     pub(crate) fn from_stored(stored: Outcome) -> Option<Self> {
         ALL.into_iter().find(|code| *code as u8 == u8::from(stored))
     }
 
-    /// The code as the record of a session holds it.
+    /// Converts the code to the `Outcome` with the same number, which is the type that a session stores.
     pub(crate) fn stored(self) -> Outcome {
         Outcome::try_from(self as u8).expect("each code has the number of an outcome")
     }
 
-    /// The outcome for the code; `None` if the outcome names a pin.
+    /// Returns the outcome that this code stands for; `None` if that outcome needs a pin id, which the code doesn't
+    /// store.
     pub(crate) const fn outcome(self) -> Option<DagOutcome> {
         Some(match self {
             Self::PinAdded | Self::AlreadyPinned => return None,

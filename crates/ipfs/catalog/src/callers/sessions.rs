@@ -1,4 +1,4 @@
-//! The table of all sessions, so that no command is carried out twice.
+//! The table of client sessions, which ensures that a retried command isn't executed twice.
 //!
 //! The table is part of the replicated state: all replicas that applied the same entries have the same table. The
 //! numbers of sessions and outcomes are limited. Beyond a limit the least recently used session expires, at the same
@@ -79,7 +79,7 @@ impl Sessions {
     /// For any input, the call takes little more memory than the largest valid table.
     ///
     /// # Errors
-    /// The bytes are not a valid table, or the table is larger than a catalog keeps.
+    /// The bytes are not a valid table, or the table exceeds a catalog's limits.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeRecordError> {
         if bytes.len() > ENCODED_BYTES_MAX {
             return Err(DecodeRecordError::Session);
@@ -87,7 +87,8 @@ impl Sessions {
         Self::of_records(decode(bytes)?)
     }
 
-    /// Rebuilds the table from the output of [`records`](Self::records), also from an untrusted peer.
+    /// Rebuilds the table from the output of [`records`](Self::records). The input is validated, so it may come from an
+    /// untrusted peer.
     pub(crate) fn of_records(records: Vec<(SessionId, Vec<u8>)>) -> Result<Self, DecodeRecordError> {
         let mut table = Self::default();
         for (id, record) in records {
@@ -153,7 +154,7 @@ impl<'a> SessionTableOverlay<'a> {
         self.expire();
     }
 
-    /// Registers a command of the entry at `index`, and returns what its session has recorded about it.
+    /// Looks up a command from the log entry at `index` in its session, and marks the session as used.
     pub(crate) fn meet(&mut self, request_id: &RequestId, index: LogIndex) -> SessionLookup {
         let Some(session) = self.session(&request_id.session) else {
             return SessionLookup::Refused(Outcome::SessionExpired);
@@ -165,7 +166,7 @@ impl<'a> SessionTableOverlay<'a> {
 
     /// Records the outcome of a command that was new to its session.
     pub(crate) fn settle(&mut self, request_id: &RequestId, settled: RecordedOutcome) {
-        // The command may have opened a new session, which made the command's own session expire.
+        // The session may be gone: if the command opened a new session, that may have evicted the command's own.
         let Some(session) = self.session(&request_id.session) else { return };
         if session.settled.insert(request_id.sequence, settled).is_none() {
             self.changed.outcomes += 1;
@@ -210,7 +211,7 @@ impl<'a> SessionTableOverlay<'a> {
 }
 
 impl ChangedSessions {
-    /// The changes to write to the table.
+    /// Returns the database writes that persist these session changes.
     pub(crate) fn changes(&self, keys: KeySpace) -> impl ExactSizeIterator<Item = Change> {
         self.sessions.iter().map(move |(id, session)| {
             let key = keys.session(id);

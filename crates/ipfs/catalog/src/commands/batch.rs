@@ -78,24 +78,24 @@ pub enum BatchPushError {
     /// The batch is full: finish it and begin another with this command.
     #[error("the command batch is full")]
     Full,
-    /// The block is too long to be inlined in the log: make the bytes durable in the block store.
+    /// The block is too large to be inlined in the log. Store it durably in the block store instead.
     #[error("a block of {bytes} bytes is too long for the log, which takes at most {bytes_max}")]
     InlineTooLong {
         /// The length of the block.
         bytes: usize,
-        /// The maximum number of bytes that the log takes.
+        /// The maximum size of a block that is inlined in the log.
         bytes_max: usize,
     },
-    /// The block is longer than any block may be.
+    /// The block exceeds the maximum block size of the batch format.
     #[error("a block of {length} bytes is over the format's limit of {BLOCK_BYTES_MAX}")]
     BlockTooLong {
-        /// The length in the command.
+        /// The block length that the put declares.
         length: u32,
     },
     /// The length in the command differs from the length of the inlined bytes.
     #[error("the put declares {length} bytes but contains {inline_bytes} bytes of inline data")]
     LengthMismatch {
-        /// The length in the command.
+        /// The block length that the put declares.
         length: u32,
         /// The length of the inlined bytes.
         inline_bytes: usize,
@@ -117,7 +117,7 @@ pub enum DecodeBatchError {
         /// The newest version that this release reads.
         supported: u8,
     },
-    /// More bytes than a batch may have.
+    /// The batch exceeds the format's size limit.
     #[error("a batch of {bytes} bytes is over the format's limit of {BATCH_BYTES_MAX}")]
     TooLong {
         /// The length of the batch.
@@ -130,7 +130,7 @@ pub enum DecodeBatchError {
         #[source]
         source: DeserializerError<UnexpectedEnd, Infallible>,
     },
-    /// More commands than a batch may have.
+    /// The batch has more commands than the format allows.
     #[error("{found} commands in one batch, at most {COMMANDS_MAX} are allowed")]
     TooMany {
         /// The number of commands that the batch announces.
@@ -162,7 +162,7 @@ pub enum DecodeBatchError {
     Length {
         /// The index of the command, from 0.
         number: u32,
-        /// The length in the command.
+        /// The block length that the put declares.
         length: u32,
     },
     /// The bytes end before the last inlined block does, or continue after its end.
@@ -176,7 +176,7 @@ pub enum DecodeBatchError {
 }
 
 impl Default for BatchLimits {
-    /// 4,096 commands, 1 MiB, and blocks of at most 4 KiB inline.
+    /// Returns the default limits: 4,096 commands and 1 MiB per batch, and 4 KiB per inlined block.
     fn default() -> Self {
         Self { commands_max: COMMANDS_MAX, inline_bytes_max: 4 * KIB, batch_bytes_max: 1024 * KIB }
     }
@@ -224,13 +224,13 @@ impl BatchBuilder {
         self.commands
     }
 
-    /// The maximum number of bytes that the encoded batch takes.
+    /// Returns an upper bound on the encoded size of the batch so far, in bytes.
     #[must_use]
     pub(crate) const fn encoded_bytes(&self) -> usize {
         1 + COUNT_BYTES_MAX + self.heads.len() + self.body_bytes
     }
 
-    /// The batch as the body of an entry.
+    /// Encodes the batch as the body of a log entry.
     #[must_use]
     pub fn finish(self) -> Bytes {
         let count = self.commands as u32; // at most COMMANDS_MAX
@@ -268,8 +268,8 @@ pub fn encode<R: Into<Request>>(
 /// Decodes the body of an entry, in any version.
 ///
 /// Inlined blocks are slices of `body`. Allocates at most four times the body's bytes and 4 MiB. The hashes of inlined
-/// blocks are not checked here: the first node to receive a block checked the hash, and the leader's gate checks
-/// again.
+/// blocks are not checked here: the first node to receive a block checked the hash, and the leader checks it again
+/// before proposing the block.
 ///
 /// # Errors
 /// The bytes are not exactly one batch of a supported version.
@@ -287,7 +287,7 @@ pub fn decode(body: &Bytes) -> Result<Vec<Request>, DecodeBatchError> {
     if count as usize > COMMANDS_MAX {
         return Err(DecodeBatchError::TooMany { found: count });
     }
-    // Each command takes at least a byte.
+    // Each command takes at least one byte, so cap the allocation at the input's length in case the count is false.
     let mut heads = Vec::with_capacity(rest.len().min(count as usize));
     let mut named = 0_u64;
     let mut walks = 0;
@@ -423,7 +423,8 @@ impl WireCommand {
         let command = match self {
             Self::Put { multihash, length } => Command::Put { multihash, length, inline: None },
             Self::PutInline { multihash, length } => {
-                // The lengths of all inlined blocks add up to the remaining bytes: `decode` checked the sum.
+                // This can't panic: `decode` has checked that the lengths of the inlined blocks add up to the remaining
+                // bytes.
                 let inline = bodies.split_to(length as usize);
                 Command::Put { multihash, length, inline: Some(inline) }
             }
@@ -454,7 +455,8 @@ pub(crate) const WALKS_MAX: usize = 16;
 /// The longest inlined block that the format allows, in bytes.
 pub const INLINE_BYTES_MAX: usize = 64 * KIB;
 
-/// The maximum number of bytes that the format allows for a batch: the space in a control frame.
+/// The maximum size of a batch that the format allows, in bytes. It is the space available in one control frame of the
+/// transport.
 pub(crate) const BATCH_BYTES_MAX: usize = 4 * 1024 * KIB;
 
 /// The version in which batches are written. Don't add commands to this version: its existing readers would stop at

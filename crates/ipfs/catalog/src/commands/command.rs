@@ -8,10 +8,10 @@ use crate::dag::links::DagLinks;
 use crate::dag::node_id::DagNodeId;
 use crate::pins::pin::PinMode;
 
-/// A change of the catalog.
+/// A basic command: one that changes blocks, links, sessions, imports or immediate pins in the catalog.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Command {
-    /// Make a block visible.
+    /// Add a block to the catalog, which makes it visible to readers.
     Put {
         /// The block's multihash.
         multihash: Multihash,
@@ -21,7 +21,7 @@ pub enum Command {
         /// block store.
         inline: Option<Bytes>,
     },
-    /// Make a block invisible, unless a pin covers it.
+    /// Remove a block from the catalog, unless a pin protects it.
     Delete {
         /// The block's multihash.
         multihash: Multihash,
@@ -35,7 +35,7 @@ pub enum Command {
     /// the position of this command: see [`ImportId`]. Open the import before looking up which blocks are already
     /// present.
     OpenImport,
-    /// Keep an import open.
+    /// Send a keep-alive for an import, so that it doesn't expire.
     KeepImport {
         /// The import id.
         import: ImportId,
@@ -49,8 +49,8 @@ pub enum Command {
     ExpireImport {
         /// The import id.
         import: ImportId,
-        /// The last entry that kept the import alive, as far as the node knows. If a later entry did so too, the import
-        /// stays open.
+        /// The log index of the import's last keep-alive that the proposing node has seen. If there was a later
+        /// keep-alive, the import stays open.
         last_kept: LogIndex,
     },
     /// Record the links of a visible block.
@@ -60,7 +60,7 @@ pub enum Command {
         /// The links found in the block.
         links: DagLinks,
     },
-    /// Keep a block, or the whole DAG below it, if all blocks and links are present.
+    /// Pin a block, or the entire DAG below it, in a single command. Fails unless all blocks and links are present.
     Pin {
         /// The root of the pin.
         root: DagNodeId,
@@ -74,7 +74,7 @@ pub enum Command {
         /// Whether the pin is direct or recursive.
         mode: PinMode,
     },
-    /// Make a block invisible, unless a pin covers the block or any import is open.
+    /// Garbage-collect a block, unless a pin protects it or any import is open.
     Collect {
         /// The block's multihash.
         multihash: Multihash,

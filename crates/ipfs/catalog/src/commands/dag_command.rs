@@ -18,18 +18,18 @@ use crate::tiering::command::TieringCommand;
 
 /// A command that changes gradual pins or references, or collects garbage.
 ///
-/// Applying one of these commands has a bounded cost, whatever the size of the DAG. [`RequestCommand`] states its own
-/// cost.
+/// Applying one of these commands has a bounded cost, whatever the size of the DAG. The exception is
+/// [`RequestCommand`], whose cost is documented there.
 ///
 /// The order of the variants is part of the batch format: add new variants at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum DagCommand {
-    /// Open a gradual pin, which holds no block yet. The id of the pin follows from the position of this command: see
-    /// [`PinId`].
+    /// Create a gradual pin, which protects no blocks until it is advanced. The pin's id is derived from the log
+    /// position of this command: see [`PinId`].
     ///
-    /// If a pin with the same root, mode and name exists, the command changes no state and returns the existing pin. A
-    /// repetition therefore does no harm until the pin is released.
+    /// If a pin with the same root, mode and name exists, the command changes no state and returns the existing pin.
+    /// Repeating the command is therefore harmless until the pin is released.
     OpenPin {
         /// The root of the pin.
         root: DagNodeId,
@@ -40,12 +40,13 @@ pub enum DagCommand {
         /// Metadata, chosen by the user.
         notes: Notes,
     },
-    /// Do the next step of a pin: hold further blocks, or release blocks if the pin is being released.
+    /// Run the next step of a gradual pin: protect more of its blocks, or release more of them if the pin is being
+    /// removed.
     AdvancePin {
         /// The pin.
         pin: PinId,
     },
-    /// Begin to release all blocks of a pin. [`AdvancePin`](Self::AdvancePin) does the steps.
+    /// Start removing a gradual pin. Its blocks are released by subsequent [`AdvancePin`](Self::AdvancePin) commands.
     ReleasePin {
         /// The pin.
         pin: PinId,
@@ -54,29 +55,29 @@ pub enum DagCommand {
     MoveReference(ReferenceChange),
     /// Atomically end an import and move a reference, provided that a pin is complete.
     Publish {
-        /// The import to end.
+        /// The import to end, if any.
         import: Option<ImportId>,
         /// The pin that must be complete.
         pin: Option<PinId>,
-        /// The change of a reference.
+        /// The reference change to apply.
         reference: Option<ReferenceChange>,
     },
     /// Garbage-collect the blocks that no pin covers, except those that are too recent or that an open import needs.
     ///
     /// The first command of this kind changes how imports protect blocks: see [`imports`](crate::imports).
     CollectOlder {
-        /// The blocks.
+        /// The multihashes of the blocks to collect.
         names: Names,
         /// A block is removed only if it was last put or renewed by an entry before this one.
         before: LogIndex,
     },
-    /// Reset the age of blocks, as if they were put now. A node does this before it reports them as present to a client
-    /// that puts them, or that has an import open.
+    /// Reset the age of blocks, as if they were put now, to protect them from garbage collection. A node proposes this
+    /// before it reports the blocks as already present to a client that is putting them or has an import open.
     Renew {
-        /// The blocks.
+        /// The multihashes of the blocks to renew.
         names: Names,
     },
-    /// A command that carries a client's whole request.
+    /// A command that represents an entire client request, such as adding or removing a pin.
     Request(RequestCommand),
     /// A command for tiered storage.
     Cold(TieringCommand),
@@ -105,7 +106,7 @@ pub struct Request {
 }
 
 impl DagCommand {
-    /// Whether a second execution does no harm, so that the command may be repeated while the first outcome is unknown.
+    /// Whether executing the command twice is harmless, so that it may be retried while the first outcome is unknown.
     ///
     /// Moving a reference isn't idempotent: after the first execution the reference no longer has the expected value,
     /// so the second would report the wrong outcome.
@@ -113,7 +114,8 @@ impl DagCommand {
     pub const fn is_idempotent(&self) -> bool {
         match self {
             Self::OpenPin { .. } | Self::AdvancePin { .. } | Self::ReleasePin { .. } => true,
-            // A block that was put between the two executions is newer than the command's `before`.
+            // Repeating a collection is safe: a block that was put between the two executions is newer than the
+            // command's `before`, so it isn't removed.
             Self::CollectOlder { .. } | Self::Renew { .. } => true,
             Self::Request(RequestCommand::Enable | RequestCommand::AbandonPin { .. }) => true,
             Self::Request(RequestCommand::ConvertPin(_) | RequestCommand::SetPinSize { .. }) => true,
@@ -129,7 +131,8 @@ impl DagCommand {
 }
 
 impl AnyCommand {
-    /// As [`Command::is_idempotent`] and [`DagCommand::is_idempotent`].
+    /// Whether executing the command twice is harmless: see [`Command::is_idempotent`] and
+    /// [`DagCommand::is_idempotent`].
     #[must_use]
     pub const fn is_idempotent(&self) -> bool {
         match self {
@@ -164,14 +167,14 @@ impl From<RequestCommand> for AnyCommand {
 }
 
 impl From<Command> for Request {
-    /// A command without a session.
+    /// Wraps a command in a request that belongs to no session.
     fn from(command: Command) -> Self {
         Self { request_id: None, command: AnyCommand::Basic(command) }
     }
 }
 
 impl From<DagCommand> for Request {
-    /// A command without a session.
+    /// Wraps a command in a request that belongs to no session.
     fn from(command: DagCommand) -> Self {
         Self { request_id: None, command: AnyCommand::Dag(command) }
     }

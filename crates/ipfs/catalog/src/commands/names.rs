@@ -1,4 +1,4 @@
-//! A bounded list of blocks in a command.
+//! A length-limited list of block multihashes, for use in a command.
 
 use blockraft_blocks::Multihash;
 use serde::{Deserialize, Serialize};
@@ -9,26 +9,26 @@ use thiserror::Error;
 #[serde(into = "Vec<Multihash>", try_from = "Vec<Multihash>")]
 pub struct Names(Vec<Multihash>);
 
-/// More names than a command may have.
+/// The error for a list with more block multihashes than one command may contain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("a command may refer to at most {NAMES_MAX} blocks")]
 pub struct TooManyNames;
 
 impl Names {
-    /// Checks the number of names.
+    /// Wraps a list of multihashes after checking its length.
     ///
     /// # Errors
-    /// More than [`NAMES_MAX`] names.
+    /// The list has more than [`NAMES_MAX`] multihashes.
     pub fn new(names: Vec<Multihash>) -> Result<Self, TooManyNames> {
         if names.len() > NAMES_MAX { Err(TooManyNames) } else { Ok(Self(names)) }
     }
 
-    /// The names, in lists of at most [`NAMES_MAX`].
+    /// Splits the multihashes into lists of at most [`NAMES_MAX`].
     pub fn lists(names: &[Multihash]) -> impl Iterator<Item = Self> {
         names.chunks(NAMES_MAX).map(|names| Self(names.to_vec()))
     }
 
-    /// All names.
+    /// The multihashes in the list.
     #[must_use]
     pub fn as_slice(&self) -> &[Multihash] {
         &self.0
@@ -49,5 +49,5 @@ impl From<Names> for Vec<Multihash> {
     }
 }
 
-/// The maximum number of blocks that a command names.
+/// The maximum number of block multihashes in one command.
 pub const NAMES_MAX: usize = 1_024;

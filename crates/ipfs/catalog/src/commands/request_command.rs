@@ -1,4 +1,5 @@
-//! Commands that carry a client's whole request, so that the catalog applies its rules and records its outcome.
+//! Commands that each represent an entire client request, so that the catalog itself validates the request and records
+//! its outcome.
 
 use blockraft_types::{ImportId, LogIndex};
 use serde::{Deserialize, Serialize};
@@ -20,12 +21,13 @@ use crate::pins::pin_root::PinRoot;
 use crate::references::mfs::MfsCommit;
 use crate::references::reference::ReferenceChange;
 
-/// A command that carries a client's whole request. Those after `RaiseVersion` need at least [`ClusterVersion::Upkeep`].
+/// A command that represents an entire client request. The variants after `RaiseVersion` need at least
+/// [`ClusterVersion::Upkeep`].
 ///
 /// Each rule that depends on the state of a pin is decided when the command is applied. With a request id, a repetition
 /// has no effect and gets the outcome of the first execution; a repeated `AddPin` reports the pin's current state.
 ///
-/// The cost grows with the number of pins of one root.
+/// The cost of applying a command grows with the number of pins that have the same root.
 ///
 /// The order of the variants is part of the batch format: add new variants at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -33,20 +35,22 @@ use crate::references::reference::ReferenceChange;
 pub enum RequestCommand {
     /// Raise the cluster version to [`ClusterVersion::Requests`], as every request command does.
     Enable,
-    /// Open an import. Unlike with [`Command::OpenImport`](crate::Command::OpenImport), a repetition returns the import
-    /// id.
+    /// Open an import. Unlike with [`Command::OpenImport`](crate::Command::OpenImport), a retry of this command also
+    /// returns the import id.
     OpenImport(ImportHolder),
-    /// Like [`AddPin`](Self::AddPin), but a new pin shares no subgraph. Only stored logs have this command.
+    /// Like [`AddPin`](Self::AddPin), but a new pin doesn't share DAG nodes with other pins. This command is no longer
+    /// proposed, and exists only to replay older logs.
     AddPrivatePin(NewPin),
-    /// Release a pin whose request has failed, unless the pin is complete, waits for blocks, or has other notes.
+    /// Release a pin whose request has failed. The pin stays if it is complete, is set to wait for missing blocks, or
+    /// has different metadata than that request.
     AbandonPin {
         /// The pin.
         pin: PinId,
-        /// The notes of the failed request.
+        /// The pin metadata of the failed request.
         notes: Notes,
     },
-    /// Remove immediate pins, and begin the release of gradual pins. A command without an owner and a successor that
-    /// selects [all names](UnpinNameFilter::All) removes the pins of all owners too.
+    /// Remove immediate pins, and begin the release of gradual pins. If the command has neither an owner nor a
+    /// `successor`, and selects [all names](UnpinNameFilter::All), it also removes the matching pins of every owner.
     RemovePins(PinSelection),
     /// Release a pin if another pin is complete.
     ReplacePin {
@@ -57,87 +61,95 @@ pub enum RequestCommand {
     },
     /// Set, move or delete a reference.
     ChangeReference(ReferenceChange),
-    /// End an import and change a reference, if the new target has a complete recursive pin: both or neither.
+    /// Atomically end an import and change a reference, provided that the new target has a complete recursive pin.
     Publish {
-        /// The import.
+        /// The import to end.
         import: ImportId,
-        /// The change.
+        /// The reference change to apply.
         change: ReferenceChange,
     },
-    /// Open a gradual pin, or join the pin with the same root, CID version, mode and name. The steps of a new recursive
-    /// pin skip the subgraphs of complete pins.
+    /// Create a gradual pin, or reuse the existing pin with the same root, CID version, mode and name. A new recursive
+    /// pin doesn't traverse subgraphs that complete pins already protect.
     AddPin(NewPin),
     /// Do the next step for a pin that [needs converting](crate::GradualPin::needs_converting). The outcome is
     /// `PinGoesOn` while steps are left. Needs no request id.
     ConvertPin(PinId),
-    /// Correct the counts of a pin that [needs measuring](crate::GradualPin::needs_measuring). Needs no request id.
+    /// Correct the recorded size of a pin that [needs measuring](crate::GradualPin::needs_measuring). Needs no request
+    /// id.
     SetPinSize {
         /// The pin.
         pin: PinId,
         /// The result of [`measure_pin`](crate::CatalogReader::measure_pin).
         size: PinSize,
     },
-    /// Record that the root has no links, add the pin, and take its only step. The outcome is `PinComplete`, or a refusal
-    /// of [`AddPin`](Self::AddPin). For a root that is absent or has too many codecs, nothing changes, and the outcome is
-    /// `PinAbsent`. If links were recorded before, the pin may need further steps, and the outcome is `PinIncomplete`.
+    /// Pin a block that has no links in one command: record its empty link list, add the pin, and run the pin's only
+    /// step. The outcome is `PinComplete`, or one of the rejections of [`AddPin`](Self::AddPin). For a root that is
+    /// absent or has too many codecs, nothing changes, and the outcome is `PinAbsent`. If links were recorded before,
+    /// the pin may need further steps, and the outcome is `PinIncomplete`.
     PinLeaf(NewPin),
-    /// Record that all members know this version, unless the cluster has a higher one. Includes
-    /// [`Enable`](Self::Enable), and has its outcome. Needs no request id.
+    /// Raise the cluster version to this one, which all members must support; a higher version stays. Also has the
+    /// effect and the outcome of [`Enable`](Self::Enable). Needs no request id.
     RaiseVersion(ClusterVersion),
-    /// Record links, pin the new MFS root, move the MFS reference, and release the former root, in a few steps. The
-    /// outcome is `ReferenceMoved`, or `PinReleasing` if the release needs further steps. After `ReferenceDiffers` or
-    /// `PinIncomplete`, the root stays, and a pin that the command has opened is released.
+    /// Commit an MFS change: record links, pin the new MFS root, move the MFS reference, and release the former root.
+    /// The command itself runs the first few steps of the pin and of the release. The outcome is `ReferenceMoved`, or
+    /// `PinReleasing` if the release needs further steps. After `ReferenceDiffers` or `PinIncomplete`, the MFS root is
+    /// unchanged, and any pin that the command created is released.
     CommitFolders(Box<MfsCommit>),
     /// Release the [replaced pins](crate::CatalogReader::replaced_pins) if their successor is complete. The outcome is
-    /// `PinReleasing`, `PinAbsent` without such pins, or `PinIncomplete`. Needs no request id.
+    /// `PinReleasing`, `PinAbsent` if there are no replaced pins, or `PinIncomplete`. Needs no request id.
     FinishReplacement {
-        /// The last replaced pin.
+        /// The pin that `new` directly replaces.
         old: PinId,
-        /// The successor.
+        /// The replacement pin.
         new: PinId,
     },
-    /// A command with its author: see [`by`](Self::by).
+    /// A command wrapped with information about who issued it: see [`by`](Self::by).
     Authored(Box<AuthoredCommand>),
-    /// Like [`DagCommand::ReleasePin`](crate::DagCommand::ReleasePin), but can have an author.
+    /// Like [`DagCommand::ReleasePin`](crate::DagCommand::ReleasePin), but can be issued on behalf of an owner.
     ReleasePin(PinId),
-    /// Like [`RemovePins`](Self::RemovePins), but without an owner the command removes only pins without an owner.
+    /// Like [`RemovePins`](Self::RemovePins), but if the command has no owner, it removes only ownerless pins.
     RemoveOwnPins(PinSelection),
-    /// Create, change, charge or remove an owner.
+    /// Create, update or remove an owner, or charge uploads to its quota.
     Owner(Owner, OwnerChange),
-    /// Drop the [charges](OwnerChange::Charge) for absent blocks. The outcome is `Done`. Needs no request id.
+    /// Drop the quota [charges](OwnerChange::Charge) for blocks that aren't in the catalog. The outcome is `Done`.
+    /// Needs no request id.
     Refund {
-        /// The blocks.
+        /// The multihashes of the blocks to refund.
         names: Names,
-        /// A block that was charged after this entry keeps its charges.
+        /// A block that was charged after this log index isn't refunded.
         through: LogIndex,
     },
-    /// Add older pins to the index: see [`next_index_step`](crate::CatalogReader::next_index_step). The outcome is
-    /// `Done`. Needs no request id.
+    /// Backfill the pin index with pins that predate it: see
+    /// [`next_index_step`](crate::CatalogReader::next_index_step). The outcome is `Done`. Needs no request id.
     IndexPins {
         /// The last position in the pin listing to index; `None` to index all remaining pins.
         through: Option<PinCursor>,
     },
     /// Expire pins, or change how many versions a reference retains.
     Lifetime(LifetimeCommand),
-    /// Give the author's pins with this root, mode and name the author's expiry. The outcome is `Done`, `PinAbsent`,
-    /// `PinKept`, or `PinIncomplete` for an immediate pin without an equivalent complete gradual pin.
+    /// Set the expiry of the issuing owner's pins with this root, mode and name to the expiry in the command's
+    /// `CommandAuthor`. The outcome is `Done`, `PinAbsent`, `PinKept`, or `PinIncomplete` for an immediate pin without
+    /// an equivalent complete gradual pin.
     SetExpiry(NewPin),
-    /// Change the expiry, metadata or owner of pins in place, from [`ClusterVersion::Hosting`] on. The pins keep their ids
-    /// and blocks, and wait for missing blocks. Like a new request, the command cancels their pending replacements.
+    /// Change the expiry, metadata or owner of pins in place, from [`ClusterVersion::Hosting`] on. The pins keep their
+    /// ids and blocks, and from then on wait for missing blocks instead of failing. Like a new request, the command
+    /// cancels their pending replacements.
     ///
-    /// The outcome is `Done`, or nothing changes: `PinAbsent`, `PinKept`, `NotAllowed`, or `PinIncomplete` if there is
-    /// only an immediate pin. A new owner can cause `OwnerAbsent`, `OverQuota`, or `OtherNotes` if it has such a pin.
+    /// The outcome is `Done`, or one of these if nothing changes: `PinAbsent`, `PinKept`, `NotAllowed`, or
+    /// `PinIncomplete` if there is only an immediate pin. A new owner can cause `OwnerAbsent`, `OverQuota`, or
+    /// `OtherNotes` if it already has a pin with the same root, mode and name.
     UpdatePin(Box<PinUpdate>),
 }
 
-/// A command about pins or references, with its author.
+/// A pin or reference command, together with information about who issued it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct AuthoredCommand {
     author: CommandAuthor,
     command: AuthoredCommandBody,
 }
 
-/// Lists the commands that can have an author. They have a type of their own, so that decoding can't recurse.
+/// Declares the commands that can be wrapped with a `CommandAuthor`. They get a separate enum, so that an authored
+/// command can't contain another one and make decoding recurse.
 macro_rules! carried {
     ($($name:ident $shape:tt $fields:tt,)*) => {
         #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -146,8 +158,8 @@ macro_rules! carried {
         }
 
         impl RequestCommand {
-            /// Attaches `author` to the command. An owner's command sees only that owner's pins, and is checked against
-            /// the owner's rights.
+            /// Attaches `author` to the command. A command issued by an owner applies only to that owner's pins, and is
+            /// checked against the owner's rights.
             ///
             /// Commands that neither add nor remove a user's pin, nor change a reference, are returned unchanged.
             #[must_use]
@@ -159,7 +171,7 @@ macro_rules! carried {
                 Self::Authored(Box::new(AuthoredCommand { author, command }))
             }
 
-            /// The reverse of [`by`](Self::by).
+            /// Splits the command into its author, if any, and the plain command. The inverse of [`by`](Self::by).
             #[must_use]
             pub fn split_author(self) -> (Option<CommandAuthor>, Self) {
                 let Self::Authored(authored) = self else { return (None, self) };
@@ -171,7 +183,7 @@ macro_rules! carried {
     };
 }
 
-// The order is part of the batch format: add new commands at the end.
+// The order of this list is part of the batch format: add new commands at the end.
 carried! {
     AddPin(NewPin) (request),
     PinLeaf(NewPin) (request),
@@ -214,7 +226,7 @@ impl AuthoredCommand {
     }
 }
 
-/// A requested pin.
+/// The parameters of a request to add a pin.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct NewPin {
@@ -224,15 +236,16 @@ pub struct NewPin {
     pub mode: PinMode,
     /// The name; may be empty.
     pub name: Label,
-    /// The metadata. An existing pin must have these notes, unless the request `waits`.
+    /// The pin's metadata. Unless `waits` is set, the request is rejected if a matching pin exists without this
+    /// metadata.
     pub notes: Notes,
-    /// Whether the rules ignore pins whose root has the other CID version.
+    /// Whether existing pins match the request only if their root has the same CID version.
     pub is_exact: bool,
     /// Whether a direct pin is rejected if the root has a complete recursive pin, and a recursive pin replaces the
     /// unnamed direct pin.
     pub is_exclusive: bool,
-    /// Whether the pin stays while blocks are missing. Such a request also joins a pin without a recorded CID version,
-    /// since its client knows the pin by the id.
+    /// Whether the pin waits for missing blocks instead of being removed when the request fails. Such a request may
+    /// also reuse a pin without a recorded CID version, since its client refers to the pin by id.
     pub waits: bool,
 }
 
@@ -242,11 +255,11 @@ pub struct NewPin {
 pub struct PinSelection {
     /// The root. Pins whose root [matches](PinRoot::matches) are selected.
     pub root: PinRoot,
-    /// The modes.
+    /// Selects the pins to remove by mode.
     pub modes: UnpinModeFilter,
-    /// The names.
+    /// Selects the pins to remove by name.
     pub names: UnpinNameFilter,
-    /// A root that must have a complete recursive pin outside the selection, or no pin is removed.
+    /// If set, pins are removed only if this root has a complete recursive pin that isn't among those being removed.
     pub successor: Option<PinRoot>,
 }
 
@@ -277,20 +290,21 @@ pub enum UnpinNameFilter {
 }
 
 impl NewPin {
-    /// A request without further rules.
+    /// Creates a request with `is_exact`, `is_exclusive` and `waits` all false.
     #[must_use]
     pub const fn new(root: PinRoot, mode: PinMode, name: Label, notes: Notes) -> Self {
         Self { root, mode, name, notes, is_exact: false, is_exclusive: false, waits: false }
     }
 
-    /// The root that the rules match pins against: with its exact CID version, or with any.
+    /// The root against which existing pins are matched: with the request's CID version if `is_exact` is set, otherwise
+    /// with any version.
     pub(crate) const fn scope(&self) -> PinRoot {
         if self.is_exact { self.root } else { PinRoot::any(self.root.vertex) }
     }
 }
 
 impl PinSelection {
-    /// A selection without a successor.
+    /// Creates a selection with no `successor` condition.
     #[must_use]
     pub const fn new(root: PinRoot, modes: UnpinModeFilter, names: UnpinNameFilter) -> Self {
         Self { root, modes, names, successor: None }
@@ -304,7 +318,8 @@ impl PinSelection {
 }
 
 impl UnpinModeFilter {
-    /// The modes to remove; `None` if the removal is refused. `widest` is the widest mode among the selected names.
+    /// Returns the pin modes to remove, or `None` if the removal is refused. `widest` is `Recursive` if any pin with a
+    /// selected name is recursive, `Direct` if all are direct, and `None` if there is none.
     #[must_use]
     pub const fn resolve(self, widest: Option<PinMode>) -> Option<&'static [PinMode]> {
         match (self, widest) {

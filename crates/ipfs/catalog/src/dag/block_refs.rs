@@ -1,6 +1,7 @@
-//! The recorded links and the pins of a visible block.
+//! The per-block record of links and pins.
 //!
-//! Most blocks have neither, and therefore no `BlockRefs` record. The record is removed together with the block's row.
+//! Most blocks have neither, and therefore no `BlockRefs` record. The record is removed when the block is removed from
+//! the catalog.
 
 use std::collections::BTreeSet;
 
@@ -14,16 +15,16 @@ use crate::dag::node_id::DagNodeId;
 use crate::pins::pin::PinMode;
 use crate::storage::record::{DecodeRecordError, decode, decode_as, encode, encode_as};
 
-/// A block's record of which links are stored for it, and of the pins on it.
+/// Per-block metadata: the codecs under which the block's links are recorded, and the pins that protect it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BlockRefs {
     /// The codecs under which links of the block are recorded.
     pub linked: BTreeSet<Codec>,
-    /// The pins whose root is the block.
+    /// The immediate pins whose root is this block.
     pub pins: BTreeSet<(Codec, PinMode)>,
-    /// The number of pins that cover the block, including its own pins. The recursive pins of
-    /// [requests](crate::RequestCommand) together count once per codec. Above 0, the block can be neither deleted nor
-    /// collected.
+    /// The number of pins that protect the block, including those rooted at it. All recursive pins created by
+    /// [requests](crate::RequestCommand) together count as one per codec. While this is above 0, the block can be
+    /// neither deleted nor garbage-collected.
     pub holders: u64,
 }
 
@@ -34,7 +35,7 @@ impl BlockRefs {
         self.holders > 0
     }
 
-    /// Whether the block may have shared holds under several codecs.
+    /// Whether the block may be pinned as more than one DAG node, that is, under several codecs.
     pub(crate) fn may_have_twin(&self) -> bool {
         self.holders > 1 && !self.linked.is_empty()
     }
@@ -81,8 +82,8 @@ impl SnapshotBlockRefs {
         self.encode_as(BLOCK_REFS_VERSION)
     }
 
-    /// Encodes the record for a snapshot with gradual pins. The holder count includes those pins, so the receiver
-    /// requires their records too.
+    /// Encodes the record for a snapshot that contains gradual pins. `holders` includes those pins, so this encoding
+    /// tells the receiver to require their records too.
     pub(crate) fn encode_with_gradual_pins(&self) -> Bytes {
         self.encode_as(GRADUAL_VERSION)
     }
@@ -117,16 +118,18 @@ impl SnapshotBlockRefs {
     }
 }
 
-/// Whether the format of a codec has no links.
+/// Whether `codec` is a format that can't contain links: raw, CBOR or JSON.
 pub(crate) fn is_plain(codec: Codec) -> bool {
     PLAIN_CODECS.contains(&IdentityCidPlaceholder::unmarked(codec))
 }
 
 /// The maximum number of codecs under which links or pins of one block are recorded. From
-/// [`ClusterVersion::Upkeep`](crate::ClusterVersion::Upkeep) on, raw, CBOR and JSON count only with recorded links.
+/// [`ClusterVersion::Upkeep`](crate::ClusterVersion::Upkeep) on, raw, CBOR and JSON count toward this limit only if
+/// links are recorded for them.
 pub const CODECS_MAX: usize = 4;
 
-/// [`CODECS_MAX`] plus the codecs that don't count, each of which may also be the codec of an identity placeholder.
+/// The maximum total number of codecs of one block: [`CODECS_MAX`], plus the link-free codecs that are exempt from that
+/// limit. Each of those can occur twice: as itself, and marked as an `IdentityCidPlaceholder`.
 pub const ALL_CODECS_MAX: usize = CODECS_MAX + 2 * PLAIN_CODECS.len();
 
 const PLAIN_CODECS: [Codec; 3] = [Codec::RAW, Codec::CBOR, Codec::JSON];

@@ -17,19 +17,20 @@ use crate::storage::consistent_view::{ReadRowError, block_refs_in, pin_in};
 /// A page of the pins that cover a block.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CoveringPinPage {
-    /// The immediate pins whose root is the block, on the first page.
+    /// The immediate pins whose root is the block. Set only on the first page.
     pub immediate: BTreeSet<(Codec, PinMode)>,
     /// The gradual pins that hold the block and aren't being released, the oldest first.
     pub gradual: Vec<GradualPin>,
-    /// The number of immediate pins of other roots, which can be identified only by walking their DAGs. Counted only if
-    /// one page has all pins.
+    /// The number of immediate pins that cover the block but have another root. They can be identified only by walking
+    /// their DAGs. 0 unless the entire listing fits on one page.
     pub untraced: u64,
-    /// The `after` for the next page; `None` at the end.
+    /// The cursor to pass as `after` to get the next page; `None` on the last page.
     pub next: Option<PinId>,
 }
 
 impl<T: Table> CatalogReader<T> {
-    /// Lists the pins that cover a block. `limit` counts gradual pins, and is clamped to 1 to [`LIST_LIMIT_MAX`].
+    /// Lists the pins that cover a block. `limit` is the maximum number of gradual pins on the page, and is clamped to
+    /// 1 to [`LIST_LIMIT_MAX`].
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -44,7 +45,7 @@ impl<T: Table> CatalogReader<T> {
         let (position, keys) = self.moment(view.as_ref())?;
         let last_hold = after.map(|id| (id, Codec(u64::MAX)));
         let (holds, counted) = holders_in(view.as_ref(), keys, multihash, last_hold, limit)?;
-        // A pin may hold a block under several codecs.
+        // Deduplicate the ids: a pin is listed once for each codec under which it covers the block.
         let ids: BTreeSet<PinId> = holds.items.iter().map(|(id, _)| *id).collect();
         let mut cover = CoveringPinPage { next: holds.next.map(|(id, _)| id), ..CoveringPinPage::default() };
         for id in &ids {

@@ -22,27 +22,30 @@ use crate::storage::keys::KeySpace;
 use crate::storage::row::BlockRecord;
 use blockraft_table::table::{Change, View};
 
-/// Changes on top of a view of the table.
+/// Pending changes to blocks, links and immediate pins, layered over a read-only view of the catalog's table.
 pub(crate) struct DagRecordOverlay<'a> {
     view: Box<dyn View + 'a>,
     keys: KeySpace,
     limits: PinLimits,
-    /// The cluster version that these entries have raised the catalog to. The view may have a higher one.
+    /// The cluster version set by the entries being applied. The version already stored in `view` may be higher.
     pub(crate) raised: ClusterVersion,
     rows: RecordCache<Multihash, BlockRecord>,
     refs_records: RecordCache<Multihash, BlockRefs>,
-    /// Only the changed links, since lists can be long. `None` stands for removed links.
+    /// The link lists that have changed; `None` for a removed list. Unchanged lists aren't cached here, because they
+    /// can be long.
     links: BTreeMap<DagNodeId, Option<DagLinks>>,
-    /// Links in the view that the current step of a pin has read ahead. Changed links take precedence.
+    /// Stored link lists that were prefetched for the current pin step. An entry in `links` takes precedence.
     links_ahead: RecordCache<DagNodeId, DagLinks>,
-    /// The position of the current command, which is stored in renewed rows; `None` until the first `CollectOlder`.
+    /// The log position of the current command, which is written to a block's record to reset its age. `None` until the
+    /// first `CollectOlder` command, before which ages aren't reset.
     renewal: Option<Position>,
     pub(crate) underflows: UnderflowCount,
-    /// The roots of the immediate pins that were set or removed.
+    /// The roots of the immediate pins that were added or removed.
     pub(crate) repinned: Vec<Multihash>,
-    /// The blocks that stop counting as uploads after the current command, because they got a hold or were removed.
+    /// The blocks whose upload quota charges are dropped after the current command, for example because they were
+    /// pinned or removed.
     pub(crate) discharged: Vec<Multihash>,
-    /// The blocks that lost their last holder in the current command.
+    /// The blocks whose pin count dropped to 0 during the current command.
     pub(crate) unpinned: Vec<Multihash>,
 }
 
@@ -51,7 +54,7 @@ pub(crate) struct DagRecordOverlay<'a> {
 pub(crate) enum BlockRemovalOutcome {
     Removed(BlockRecord),
     Absent,
-    /// A pin covers the block.
+    /// The block wasn't removed, because a pin protects it.
     Held,
 }
 
@@ -74,18 +77,19 @@ impl<'a> DagRecordOverlay<'a> {
         }
     }
 
-    /// Prefetches the rows for upcoming puts and links in one batch, which is cheaper than separate lookups.
+    /// Prefetches the block records for upcoming put and link commands in one batch, which is cheaper than separate
+    /// lookups.
     pub(crate) fn look_ahead(&mut self, names: Vec<Multihash>) {
         self.rows.look_ahead(names, |names| rows_of(self.view.as_ref(), self.keys, names));
     }
 
-    /// As [`look_ahead`](Self::look_ahead), for the blocks' `BlockRefs`.
+    /// Prefetches the blocks' `BlockRefs` records, like [`look_ahead`](Self::look_ahead).
     pub(crate) fn look_ahead_block_refs(&mut self, names: Vec<Multihash>) {
         self.refs_records.look_ahead(names, |names| block_refs_of(self.view.as_ref(), self.keys, names));
     }
 
-    /// Prefetches the records that a pin needs to hold `dag_nodes`. Returns the first `limit` links that were found, in
-    /// the order in which a step would examine them.
+    /// Prefetches the records needed to pin `dag_nodes`. Returns up to `limit` of their children, in the order in which
+    /// a pin step would visit them.
     pub(crate) fn look_below(&mut self, mut dag_nodes: Vec<DagNodeId>, limit: usize) -> Vec<DagNodeId> {
         let names = |dag_nodes: &[DagNodeId]| dag_nodes.iter().map(|dag_node| dag_node.multihash).collect();
         self.look_ahead(names(&dag_nodes));
@@ -103,7 +107,8 @@ impl<'a> DagRecordOverlay<'a> {
         below
     }
 
-    /// Prepares for a command. `renewal` is `None` before the first `CollectOlder`.
+    /// Resets the per-command state. `renewal` is the command's log position, or `None` before the first
+    /// `CollectOlder`.
     pub(crate) fn begin(&mut self, renewal: Option<Position>) {
         self.renewal = renewal;
         self.links_ahead.clear();
@@ -119,12 +124,12 @@ impl<'a> DagRecordOverlay<'a> {
         Ok(())
     }
 
-    /// The entry that put or renewed a block; `None` if the block isn't visible.
+    /// The index of the log entry that last put or renewed a block; `None` if the block isn't in the catalog.
     pub(crate) fn created(&self, multihash: &Multihash) -> Result<Option<LogIndex>, ReadRowError> {
         Ok(self.row(multihash)?.map(|row| row.created.index))
     }
 
-    /// Makes a block visible.
+    /// Adds a block to the catalog, or resets its age if it is already there.
     pub(crate) fn put(
         &mut self,
         multihash: Multihash,
@@ -139,7 +144,7 @@ impl<'a> DagRecordOverlay<'a> {
         Ok(Outcome::Created)
     }
 
-    /// Makes a block invisible and removes its links, unless a pin covers the block.
+    /// Removes a block and its links from the catalog, unless a pin protects the block.
     pub(crate) fn remove(&mut self, multihash: Multihash) -> Result<BlockRemovalOutcome, ReadRowError> {
         let Some(row) = self.row(&multihash)? else { return Ok(BlockRemovalOutcome::Absent) };
         let block_refs = self.block_refs(&multihash)?;
@@ -175,7 +180,8 @@ impl<'a> DagRecordOverlay<'a> {
         Ok(Outcome::Linked)
     }
 
-    /// Sets a pin and holds all covered blocks, unless a block or its links are missing.
+    /// Adds an immediate pin and increments the pin count of every block that it covers, unless a block or its links
+    /// are missing.
     pub(crate) fn pin(&mut self, root: DagNodeId, mode: PinMode) -> Result<Outcome, ReadRowError> {
         let block_refs = self.block_refs(&root.multihash)?;
         if block_refs.pins.contains(&(root.codec, mode)) {
@@ -203,8 +209,8 @@ impl<'a> DagRecordOverlay<'a> {
         Ok(Outcome::Pinned)
     }
 
-    /// Removes a pin. The walk meets the same blocks as when the pin was set: neither the row nor the links of a held
-    /// block can vanish or change.
+    /// Removes an immediate pin. The traversal visits the same blocks as when the pin was added, because a pinned block
+    /// and its links can't be removed or changed.
     pub(crate) fn unpin(&mut self, root: DagNodeId, mode: PinMode) -> Result<Outcome, ReadRowError> {
         let mut block_refs = self.block_refs(&root.multihash)?;
         if !block_refs.pins.remove(&(root.codec, mode)) {
@@ -235,12 +241,12 @@ impl<'a> DagRecordOverlay<'a> {
         Ok(self.block_refs(multihash)?.is_held())
     }
 
-    /// Whether the block of a held DAG node may have a shared hold under another codec too.
+    /// Whether the block of a pinned DAG node may also be pinned under another codec.
     pub(crate) fn may_have_twin(&self, dag_node: &DagNodeId) -> Result<bool, ReadRowError> {
         Ok(self.block_refs(&dag_node.multihash)?.may_have_twin())
     }
 
-    /// Adds a gradual pin's hold on a visible block. Returns the length of the block.
+    /// Increments a block's pin count on behalf of a gradual pin. Returns the length of the block.
     pub(crate) fn hold(&mut self, multihash: Multihash) -> Result<u64, ReadRowError> {
         let mut block_refs = self.block_refs(&multihash)?;
         block_refs.holders += 1;
@@ -248,20 +254,21 @@ impl<'a> DagRecordOverlay<'a> {
         self.length(&multihash)
     }
 
-    /// Removes a gradual pin's hold on a block. Returns the length of the block.
+    /// Decrements a block's pin count on behalf of a gradual pin. Returns the length of the block.
     pub(crate) fn give_back(&mut self, multihash: Multihash) -> Result<u64, ReadRowError> {
         self.drop_holder(multihash)?;
         self.length(&multihash)
     }
 
-    /// As [`give_back`](Self::give_back), without reading the length.
+    /// Decrements a block's pin count like [`give_back`](Self::give_back), but without reading the block's length.
     pub(crate) fn drop_holder(&mut self, multihash: Multihash) -> Result<(), ReadRowError> {
         let mut block_refs = self.block_refs(&multihash)?;
         self.count_down(&mut block_refs);
         self.release_held(multihash, block_refs)
     }
 
-    /// The links that a pin follows from a DAG node, or the missing part.
+    /// Returns the links that a pin with `mode` follows from a DAG node, or reports whether the block or its links are
+    /// missing.
     pub(crate) fn link_lookup(&self, dag_node: &DagNodeId, mode: PinMode) -> Result<LinkLookup, ReadRowError> {
         if self.row(&dag_node.multihash)?.is_none() {
             return Ok(LinkLookup::Lacks(MissingDagNodePart::Block));
@@ -280,7 +287,7 @@ impl<'a> DagRecordOverlay<'a> {
         self.rows.len() + self.refs_records.len()
     }
 
-    /// The changes to write to the table, with spare capacity for `further` more.
+    /// Returns the changes to write to the table, in a vector with spare capacity for `further` more.
     pub(crate) fn finish(self, further: usize) -> Vec<Change> {
         let Self { keys, rows, refs_records, links, .. } = self;
         let changed = |key, value| match value {
@@ -296,7 +303,7 @@ impl<'a> DagRecordOverlay<'a> {
         changes
     }
 
-    /// Whether the block stays within [`CODECS_MAX`] if `new` is recorded with `links`.
+    /// Whether the block still has at most [`CODECS_MAX`] codecs after the codec of `new` is recorded with `links`.
     fn has_capacity(&self, block_refs: &BlockRefs, new: DagNodeId, links: &DagLinks) -> Result<bool, ReadRowError> {
         let mut codecs = block_refs.codecs();
         codecs.insert(new.codec);
@@ -311,7 +318,7 @@ impl<'a> DagRecordOverlay<'a> {
         Ok(used_slots <= CODECS_MAX)
     }
 
-    /// The blocks that a pin of `root` covers, and the missing parts.
+    /// Traverses the DAG to find the blocks that a pin of `root` covers, and any missing blocks or links.
     fn reach(&self, root: DagNodeId, mode: PinMode) -> Result<DagWalk, ReadRowError> {
         DagWalk::from(root, self.limits, |dag_node| self.link_lookup(dag_node, mode))
     }
@@ -329,13 +336,14 @@ impl<'a> DagRecordOverlay<'a> {
         Ok(self.refs_records.get(multihash, || block_refs_in(self.view(), self.keys, multihash))?.unwrap_or_default())
     }
 
-    /// Decrements the holder count, but not below the number of pins: such a record couldn't be decoded again.
+    /// Decrements `holders`, but not below the number of pins rooted at the block, because decoding would reject such a
+    /// record.
     fn count_down(&mut self, block_refs: &mut BlockRefs) {
         self.underflows.take_above(block_refs.pins.len() as u64, &mut block_refs.holders, 1);
     }
 
-    /// Stores `block_refs` with one holder less. If no holder remains, the block's age is reset: imports may have found
-    /// the block while a pin held it, and a user may want to pin it again.
+    /// Stores `block_refs` after its pin count was decremented. If the count is now 0, resets the block's age to delay
+    /// garbage collection: an import may have found the block while it was pinned, and a user may want to pin it again.
     fn release_held(&mut self, multihash: Multihash, block_refs: BlockRefs) -> Result<(), ReadRowError> {
         if block_refs.holders == 0 {
             self.renew(&multihash)?;
@@ -361,5 +369,6 @@ impl<'a> DagRecordOverlay<'a> {
     }
 }
 
-/// The links of a longer block aren't read ahead: the list may be long, and the step may end before it gets there.
+/// The maximum size in bytes of a block whose links are prefetched. A larger block may have a long link list, and the
+/// pin step may end before it needs the list.
 const SHORT_BYTES_MAX: u64 = 4 << 10;

@@ -22,10 +22,10 @@ pub enum TooManyLinksError {
     /// The block has too many links.
     #[error("a block may link to {LINKS_MAX} others at most")]
     TooMany,
-    /// The encoded links take too many bytes in all.
+    /// The total size of the encoded links exceeds the limit.
     #[error("the links of a block may take {LINKS_BYTES_MAX} bytes at most")]
     TooLong,
-    /// The encoded links take too many bytes even for [`DagLinks::wide`].
+    /// The total size of the encoded links exceeds even the higher limit of [`DagLinks::wide`].
     #[error("the links of a block may take {WIDE_LINKS_BYTES_MAX} bytes at most")]
     TooWide,
 }
@@ -33,7 +33,7 @@ pub enum TooManyLinksError {
 impl DagLinks {
     /// Collects the links of a block.
     ///
-    /// Of repeated links the first is kept.
+    /// Duplicate links are dropped, keeping the first occurrence.
     ///
     /// # Errors
     /// [`TooManyLinksError`] beyond [`LINKS_MAX`] or [`LINKS_BYTES_MAX`]. No further links are taken from `links` then.
@@ -52,18 +52,19 @@ impl DagLinks {
         )
     }
 
-    /// Whether the links are beyond the limits of [`new`](Self::new).
+    /// Whether the list exceeds the count or size limit of [`new`](Self::new).
     #[must_use]
     pub fn is_wide(&self) -> bool {
         check_narrow(self.0.len(), self.0.iter().map(encoded_bytes).sum()).is_err()
     }
 
-    /// `check` gets the number of links so far, and their bytes.
+    /// Collects the links without duplicates. After each link, calls `check` with the number of links so far and their
+    /// encoded size.
     fn collect(
         links: impl IntoIterator<Item = DagNodeId>,
         check: impl Fn(usize, usize) -> Result<(), TooManyLinksError>,
     ) -> Result<Self, TooManyLinksError> {
-        // The set keeps the order of insertion, so the hasher's seed affects no result.
+        // `IndexSet` iterates in insertion order, so the random hasher doesn't make the result nondeterministic.
         let mut kept = IndexSet::<DagNodeId, RandomState>::default();
         let mut bytes = 0;
         for link in links {
@@ -86,7 +87,8 @@ impl DagLinks {
         encode(&self.as_slice())
     }
 
-    /// Decodes what [`encode`](Self::encode) wrote to this replica's table, which has no repetitions.
+    /// Decodes a list that [`encode`](Self::encode) wrote to this replica's own table, and so doesn't check for
+    /// duplicates.
     pub(crate) fn decode(record: &[u8]) -> Result<Self, DecodeRecordError> {
         let links: Vec<DagNodeId> = decode(record)?;
         if WIDE_LINKS_BYTES_MAX < links.iter().map(encoded_bytes).sum() {
@@ -113,18 +115,19 @@ const fn check_narrow(links: usize, bytes: usize) -> Result<(), TooManyLinksErro
     }
 }
 
-/// The bytes of a link in a batch and in a table: a length, the multihash, and the codec as a varint.
+/// The encoded size of a link in a batch or a table: a length byte, the multihash, and the codec as a varint.
 fn encoded_bytes(link: &DagNodeId) -> usize {
     let codec_bits = (u64::BITS - link.codec.0.leading_zeros()) as usize;
     let codec_bytes = if codec_bits == 0 { 1 } else { codec_bits.div_ceil(7) };
     1 + link.multihash.as_bytes().len() + codec_bytes
 }
 
-/// The maximum number of links of one DAG node that all releases decode.
+/// The maximum number of links per DAG node that every release, including old ones, can decode.
 pub const LINKS_MAX: usize = 10_000;
 
-/// The maximum number of bytes for the links of one DAG node that all releases decode.
+/// The maximum encoded size in bytes of one DAG node's links that every release, including old ones, can decode.
 pub(crate) const LINKS_BYTES_MAX: usize = 512 * 1024;
 
-/// The maximum number of bytes for the links of one DAG node. The rest of the command fits beside them in one batch.
+/// The maximum encoded size in bytes of one DAG node's links. Leaves enough space in a batch for the rest of the
+/// command.
 pub(crate) const WIDE_LINKS_BYTES_MAX: usize = (4 * 1024 - 64) * 1024;

@@ -8,43 +8,43 @@ use crate::dag::links::DagLinks;
 use crate::dag::node_id::DagNodeId;
 use crate::pins::pin::PinLimits;
 
-/// The DAG below a root, as far as links are recorded.
+/// The result of traversing the DAG below a root by following the recorded links.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct DagWalk {
-    /// The visible blocks.
+    /// The blocks that the traversal found in the catalog.
     pub(crate) found: BTreeSet<Multihash>,
-    /// The missing parts in the order of the walk, nearest to the root first.
+    /// The DAG nodes whose block or links are missing, nearest to the root first.
     pub(crate) missing: Vec<MissingDagNode>,
     pub(crate) extent: WalkCompletion,
 }
 
-/// Whether the walk was finished.
+/// Whether the traversal visited every reachable DAG node, or stopped at a limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum WalkCompletion {
     Whole,
-    /// The walk reached the limits.
+    /// The traversal stopped because the DAG exceeds the `PinLimits`.
     TooLarge,
 }
 
-/// A DAG node that makes a DAG incomplete.
+/// A DAG node whose block or links are missing from the catalog.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct MissingDagNode {
     /// The DAG node.
     pub dag_node: DagNodeId,
-    /// The missing part.
+    /// Whether it is the block or its links that are missing.
     pub lack: MissingDagNodePart,
 }
 
-/// The missing part of a DAG node.
+/// What the catalog is missing for a DAG node: its block or its links.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum MissingDagNodePart {
-    /// The block isn't visible.
+    /// The block isn't in the catalog.
     Block,
     /// The block is visible, but its links under this codec are not recorded.
     Links,
 }
 
-/// The links of a DAG node, or the missing part.
+/// The result of looking up a DAG node's links: the links, or which data is missing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum LinkLookup {
     Known(DagLinks),

@@ -1,4 +1,4 @@
-//! The commands for the expiry of pins, and for references that keep versions.
+//! The commands for pin expiry, and for retaining the recent versions of a reference.
 
 use blockraft_types::{NodeId, Position};
 use serde::{Deserialize, Serialize};
@@ -20,28 +20,28 @@ pub enum LifetimeCommand {
         /// The voter's wall clock time.
         time: u64,
     },
-    /// End the round of reports. Needs no request id.
+    /// Discard the recorded clock reports, which ends the current round of reporting. Needs no request id.
     ForgetClocks,
-    /// Release a pin that has expired according to the clocks of a majority. The outcome is `PinReleasing`, or else
-    /// `PinAbsent`. Needs no request id.
+    /// Release a pin that has expired according to the clocks of a majority of the voters. The outcome is
+    /// `PinReleasing`, or `PinAbsent` if no pin is released. Needs no request id.
     Expire {
         /// The pin.
         pin: PinId,
-        /// The round of clock reports, which must still be current.
+        /// The round of clock reports on which the expiry is based. The pin isn't released if that round has ended.
         round: Position,
-        /// The voters and the outgoing voters during the round. The command carries them because the log doesn't
-        /// contain a group's initial configuration.
+        /// The voters and the outgoing voters during the round of clock reports. They are included in the command
+        /// because the log doesn't contain a group's initial configuration.
         voters: [Vec<NodeId>; 2],
     },
-    /// Set the number of [versions](crate::ReferenceRetention) of a reference. `NotAllowed` for an invalid name or
-    /// number.
+    /// Set how many [versions](crate::ReferenceRetention) of a reference stay pinned. The outcome is `NotAllowed` for
+    /// an invalid name or number.
     Keep {
         /// The reference.
         name: Label,
-        /// The number; 0 for none.
+        /// The number of versions to retain; 0 for none.
         versions: u8,
     },
-    /// Record that a member serves a reference as a site. `NotAllowed` for an invalid name.
+    /// Record that a member serves a reference's target as a website. The outcome is `NotAllowed` for an invalid name.
     Serve {
         /// The reference.
         name: Label,

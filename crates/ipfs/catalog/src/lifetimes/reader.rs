@@ -17,7 +17,7 @@ use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::{DecodeRecordError, decode};
 
 impl<T: Table> CatalogReader<T> {
-    /// The last round of reports, unless it was ended.
+    /// The voters' latest clock reports; `None` if there are none or they were discarded.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -26,7 +26,8 @@ impl<T: Table> CatalogReader<T> {
         record_in(view.as_ref(), &self.moment(view.as_ref())?.1.clocks())
     }
 
-    /// The first pins that expire within `times`, with their expiries. `limit` is clamped to 1 to [`LIST_LIMIT_MAX`].
+    /// Lists up to `limit` pins that expire within `times`, earliest first, with their expiry times. `limit` is clamped
+    /// to 1 to [`LIST_LIMIT_MAX`].
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -57,7 +58,7 @@ impl<T: Table> CatalogReader<T> {
             match target(format!("{SETTINGS}{PIN_EXPIRY_PAUSED}"))?.map(|head| head.record::<SettingHeadRecord>()) {
                 None | Some(Ok(SettingHeadRecord { value: None, .. })) => false,
                 Some(Ok(SettingHeadRecord { value: Some(runs), .. })) => {
-                    // A valid value is shorter than one part.
+                    // Read only the first part of each run, because a valid value of this setting fits in one part.
                     let texts = runs.iter().map(|run| Ok(run.join(target(run.part_name(PIN_EXPIRY_PAUSED, 0))?)));
                     texts.collect::<Result<Option<String>, ReadRowError>>()?.as_deref() != Some("false")
                 }
@@ -76,7 +77,8 @@ impl<T: Table> CatalogReader<T> {
         Ok(ValueAtLogPosition { position, value: record_in(view.as_ref(), &keys.retention(name.as_str()))? })
     }
 
-    /// A page of the references that keep versions, from the first name after `after`; empty at the end.
+    /// Lists a page of the references that retain versions, starting after the name `after`. An empty page ends the
+    /// listing.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).

@@ -42,7 +42,7 @@ impl GradualPin {
         self.expires.filter(|_| self.phase != PinPhase::Releasing && !self.is_mfs_pin())
     }
 
-    /// Whether the pin lives until `time` at least. `None` means for ever.
+    /// Whether the pin doesn't expire before `time`. If `time` is `None`, whether the pin never expires.
     pub(crate) fn lasts_until(&self, time: Option<u64>) -> bool {
         self.expires.is_none_or(|own| time.is_some_and(|time| time <= own))
     }

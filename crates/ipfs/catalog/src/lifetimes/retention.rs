@@ -1,4 +1,4 @@
-//! The record of a reference that keeps its last targets pinned.
+//! The record that keeps the most recent targets of a reference pinned.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -17,11 +17,13 @@ use crate::references::reserved::ReservedReferenceKind;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ReferenceRetention {
-    /// The number of versions that a user has asked for; 0 for a present or former site without such a request.
+    /// The number of versions that a user has asked to retain. 0 if the record exists only because the reference is, or
+    /// was, served as a website.
     pub versions: u8,
-    /// The members that serve the reference as a site.
+    /// The members that serve the reference's target as a website.
     pub servers: BTreeSet<NodeId>,
-    /// The versions, newest first. An incomplete version displaces no complete one.
+    /// The pins of the retained versions, newest first. A version that is still being pinned never pushes out a
+    /// complete one.
     pub pins: Vec<PinId>,
 }
 
@@ -29,7 +31,7 @@ impl ReferenceRetention {
     /// The lifetime of a pin that is about to become a version, so that it expires if the reference is never moved.
     pub const STAGING_TIME: Duration = Duration::from_secs(24 * 3_600);
 
-    /// The number of versions that are retained.
+    /// The effective number of versions to retain: `versions`, but at least 1.
     #[must_use]
     pub fn in_force(&self) -> u8 {
         self.versions.max(1)
@@ -37,7 +39,8 @@ impl ReferenceRetention {
 }
 
 impl Label {
-    /// The pin name for the versions of this reference. `None` if the name is too long, or is reserved.
+    /// The name of the pins that retain this reference's versions. `None` if the reference's name is too long, or is
+    /// reserved.
     #[must_use]
     pub fn version_pin(&self) -> Option<Self> {
         if ReservedReferenceKind::covers(self.as_str()) {
@@ -47,7 +50,7 @@ impl Label {
         }
     }
 
-    /// The reference whose versions have this name.
+    /// If this is the name of a version pin, returns the name of the reference whose version it retains.
     #[must_use]
     pub fn kept_reference(&self) -> Option<&str> {
         self.as_str().strip_prefix(VERSION_PINS)
@@ -57,5 +60,5 @@ impl Label {
 /// The maximum number of versions that a reference can be asked to keep.
 pub const VERSIONS_MAX: u8 = 100;
 
-/// The name prefix of version pins.
+/// The name prefix of the pins that retain a reference's versions. The reference's name follows.
 pub const VERSION_PINS: &str = "blockraft/ref/";

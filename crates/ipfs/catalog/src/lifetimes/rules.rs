@@ -1,4 +1,5 @@
-//! Applies the commands for expiry and retention, and keeps the versions of a reference in step with its moves.
+//! Applies the commands for pin expiry and version retention, and updates a reference's retained versions when its
+//! target changes.
 
 use std::collections::BTreeMap;
 
@@ -74,8 +75,8 @@ impl PinRules<'_, '_> {
         Ok(DagOutcome::Done)
     }
 
-    /// Ends the round of clock reports. Changes nothing in a catalog without reports, which may be in an earlier
-    /// format.
+    /// Discards the voters' clock reports. Writes nothing if there are none, because the catalog may still be in an
+    /// earlier format.
     pub(crate) fn forget_clocks(&mut self) -> Result<(), ReadRowError> {
         let key = self.gradual.store.keys.clocks();
         if self.gradual.store.has(self.dag.view(), &key)? {
@@ -85,7 +86,7 @@ impl PinRules<'_, '_> {
         Ok(())
     }
 
-    /// See [`SetExpiry`](crate::RequestCommand::SetExpiry).
+    /// Applies a [`SetExpiry`](crate::RequestCommand::SetExpiry) command.
     pub(crate) fn set_expiry(&mut self, request: &NewPin) -> Result<DagOutcome, ReadRowError> {
         let root = request.scope();
         let mode = request.mode;
@@ -113,8 +114,9 @@ impl PinRules<'_, '_> {
         Ok(outcome)
     }
 
-    /// Runs after each command. If the command has moved a reference, changed its retention or completed a version,
-    /// this gives the target a version pin (a new one gets `new_id`) and releases surplus versions.
+    /// Updates a reference's retained versions; called after each command. If the command has moved the reference,
+    /// changed its retention or completed one of its version pins, this ensures that the target has a version pin (a
+    /// new pin gets `new_id`) and releases surplus versions.
     pub(crate) fn keep_versions(&mut self, position: Position, new_id: PinId) -> Result<(), ReadRowError> {
         let Some((name, author)) = self.gradual.reviewed.take() else { return Ok(()) };
         let Some(pin_name) = name.version_pin() else { return Ok(()) };
@@ -126,7 +128,8 @@ impl PinRules<'_, '_> {
         }
         let store = &self.gradual.store;
         let Some(reference) = store.record::<Reference>(self.dag.view(), &store.keys.reference(name.as_str()))? else {
-            // The retention record is kept for a site, and for a reference that hasn't been set yet.
+            // The reference doesn't exist, so release its versions. Keep the retention record only if the reference is
+            // served as a website, or hasn't been set yet.
             let stays = before.is_empty() || !retention.servers.is_empty();
             return self.retain(&name, stays.then_some(&retention), &before);
         };
@@ -150,13 +153,13 @@ impl PinRules<'_, '_> {
                 whole.extend(is_complete.then_some(pin.root));
             }
         }
-        // A step of the new version may have asked for this review again.
+        // Completing the new version pin above may have scheduled this function to run again, which is unnecessary.
         self.gradual.reviewed = None;
         self.retain(&name, Some(&retention), &surplus)
     }
 
-    /// Reuses the author's complete pin that matches `wanted` as the version. Otherwise the version is a pin without an
-    /// owner, so that no quota stops it.
+    /// Returns the pin to use as a reference's new version. Reuses a complete pin of the command's author that matches
+    /// `wanted`. Otherwise it reuses or creates an ownerless pin, so that no quota can block the version.
     fn take_version(
         &mut self,
         new_id: PinId,
@@ -175,11 +178,11 @@ impl PinRules<'_, '_> {
         wanted.holding = HoldMode::Shared;
         wanted.terms.waits = true;
         self.gradual.open(self.dag, new_id, wanted)?;
-        // One step completes the version if another pin shares the whole DAG.
+        // Run the first step now: it completes the new pin if another pin already shares the entire DAG.
         self.gradual.advance(self.dag, &new_id).map(|_| new_id)
     }
 
-    /// Stores or removes a retention, and releases its former versions.
+    /// Stores or removes a reference's retention record, and releases the version pins in `former`.
     fn retain(
         &mut self,
         name: &Label,

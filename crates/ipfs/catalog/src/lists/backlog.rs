@@ -1,4 +1,4 @@
-//! The pins from before [`ClusterVersion::Upkeep`] that the index still lacks.
+//! Backfills the pin index with the pins that were created before [`ClusterVersion::Upkeep`].
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_table::table::{Table, View};
@@ -20,9 +20,10 @@ use crate::storage::record::encode;
 /// the index is complete.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PinIndexBacklog {
-    /// The index has the pins up to here.
+    /// The backfill has indexed all pins up to and including this position in the pin listing.
     pub(crate) done: Option<PinCursor>,
-    /// The command that raised the version, if any. The index has all later gradual pins.
+    /// The position of the command that raised the cluster version, if any. Gradual pins created after it need no
+    /// backfill.
     raise: Option<PinId>,
 }
 
@@ -44,7 +45,8 @@ impl PinIndexBacklog {
         backlog.is_none_or(|backlog| Some(pin_cursor) <= backlog.done || backlog.is_new(pin_cursor))
     }
 
-    /// The cursor from which the scan of older pins continues, skipping the newer gradual pins.
+    /// Returns the cursor from which the backfill continues, skipping the gradual pins that were created after the
+    /// index.
     pub(crate) fn skip_new(self, pin_cursor: PinCursor) -> PinCursor {
         if self.is_new(pin_cursor) { PinCursor::Immediate(None) } else { pin_cursor }
     }
@@ -53,7 +55,8 @@ impl PinIndexBacklog {
         matches!((pin_cursor, self.raise), (PinCursor::Gradual(id), Some(raise)) if raise < id)
     }
 
-    /// Starts indexing when the command `raise` raises the cluster version. A small catalog is indexed at once.
+    /// Starts the index backfill when the command at `raise` raises the cluster version. A small catalog is indexed at
+    /// once instead.
     pub(crate) fn begin(store: &mut PinStore, dag: &DagRecordOverlay<'_>, raise: PinId) -> Result<(), ReadRowError> {
         let pins = store.totals.map_or(0, |record| record.totals.pins);
         if pins > SMALL as u64 || dag.has_more_block_refs_than(SMALL)? {
@@ -79,8 +82,8 @@ impl PinIndexBacklog {
 }
 
 impl<T: Table> CatalogReader<T> {
-    /// The command that adds the next page of older pins to the index. `None` if the index is complete, and before
-    /// [`ClusterVersion::Upkeep`].
+    /// Returns the command that backfills the pin index with the next page of older pins. `None` if the index is
+    /// complete, and before [`ClusterVersion::Upkeep`].
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -95,6 +98,6 @@ impl<T: Table> CatalogReader<T> {
     }
 }
 
-/// A catalog with at most this many pins, and this many `BlockRefs` records, is indexed at once, without a backlog. The
-/// number is part of the format.
+/// The maximum number of pins, and of `BlockRefs` records, for which a catalog is indexed at once instead of being
+/// backfilled. The number is part of the format.
 const SMALL: usize = 256;

@@ -1,4 +1,4 @@
-//! What the index records about a pin.
+//! The entries of the pin index, and their keys.
 
 use blockraft_blocks::{Codec, HashCode, Multihash};
 use blockraft_table::table::{Pair, View};
@@ -25,7 +25,8 @@ pub(crate) struct PinListEntry {
     pub(crate) class: PinClass,
     pub(crate) name: String,
     pub(crate) moment: u64,
-    /// The suffix of the entry's keys: the inverted timestamp, then the inverted id or the root.
+    /// The entry's sort key, which is the suffix of its index keys: the bitwise-inverted timestamp, then the inverted
+    /// id of a gradual pin or the root of an immediate pin.
     rank: Vec<u8>,
 }
 
@@ -53,14 +54,15 @@ impl PinListEntry {
         Some(Self {
             owner: pin.owner.clone(),
             class: PinClass { is_pin_request, is_complete: pin.phase == PinPhase::Complete },
-            // An unnamed pin request is stored with the key of its note as its name.
+            // A Pinning Service API request without a name is stored under the placeholder name `PIN_REQUEST_NOTE`, so
+            // index it as unnamed.
             name: if name == PIN_REQUEST_NOTE { "" } else { name }.to_owned(),
             moment,
             rank: [&(!moment).to_be_bytes()[..], &[GRADUAL], &opened, &number].concat(),
         })
     }
 
-    /// The immediate pins of a block.
+    /// The index entries for the immediate pins whose root is this block.
     pub(crate) fn of_block_refs(multihash: Multihash, block_refs: &BlockRefs) -> Vec<Self> {
         block_refs.pins.iter().map(|&(codec, mode)| Self::immediate(DagNodeId { multihash, codec }, mode)).collect()
     }
@@ -81,8 +83,8 @@ impl PinListEntry {
         self.scopes().map(move |owner| PinTimeline::new(keys, owner, self.class))
     }
 
-    /// The entry's records in the time index and the name index. Each holds the name, so that a search reads only the
-    /// pins that match.
+    /// The entry's key-value pairs in the time index and the name index. Each value is the pin's name, so that a search
+    /// loads only the pins whose names match.
     pub(crate) fn records(&self, keys: KeySpace) -> impl Iterator<Item = Pair> {
         let by_name = self.scopes().filter(|_| !self.name.is_empty()).map(move |owner| named(keys, owner, &self.name));
         let starts = self.timelines(keys).map(|timeline| timeline.entries).chain(by_name);
@@ -106,7 +108,7 @@ pub(crate) fn named(keys: KeySpace, owner: Option<&Owner>, name: &str) -> Vec<u8
     key
 }
 
-/// The pin with this rank.
+/// Loads the pin that the index sort key `rank` refers to.
 pub(crate) fn pin_at(view: &dyn View, keys: KeySpace, rank: &[u8]) -> Result<Option<ListedPin>, ReadRowError> {
     let damaged = || ReadRowError::Pin { source: DecodeRecordError::Pin };
     let (&[.., kind], rest) = rank.split_first_chunk::<9>().ok_or_else(damaged)?;

@@ -10,19 +10,20 @@ use crate::lists::timeline::PinClass;
 use crate::pins::pin_id::PinCursor;
 use crate::storage::record::{decode, encode};
 
-/// Conditions that a pin must all meet. The default matches all pins.
+/// The filters of a pin search. A pin must match all of them; the default matches every pin.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PinQuery {
-    /// The name.
+    /// Matches only pins with this name.
     pub name: Option<String>,
-    /// Whether `name` may match any substring of the pin's name. Such a search reads all names.
+    /// Whether `name` may match any substring of the pin's name. Such a search has to scan the names of all pins.
     pub is_partial: bool,
-    /// Whether names are compared in lower case.
+    /// Whether names are compared case-insensitively, by converting them to lower case.
     pub ignores_case: bool,
-    /// Whether the pin has to be complete, or incomplete.
+    /// Matches only complete pins if `Some(true)`, and only incomplete pins if `Some(false)`.
     pub is_complete: Option<bool>,
-    /// Whether the pin has to be recursive, and either come from a pin request or be named by a user.
+    /// Whether to match only the pins that the Pinning Service API lists: recursive pins that come from a pin request
+    /// or were named by a user.
     pub only_pin_requests: bool,
     /// Matches only pins whose [timestamp](crate::PinId::moment) is before this one.
     pub before: Option<u64>,
@@ -31,7 +32,7 @@ pub struct PinQuery {
 }
 
 impl PinQuery {
-    /// Whether a name meets the conditions.
+    /// Whether a pin's name matches the query's name filter.
     #[must_use]
     pub fn takes_name(&self, name: &str) -> bool {
         let is_match = |wanted: &str, name: &str| if self.is_partial { name.contains(wanted) } else { name == wanted };
@@ -41,7 +42,7 @@ impl PinQuery {
         })
     }
 
-    /// Whether a timestamp meets the conditions.
+    /// Whether a pin's timestamp is within the query's `before` and `after` limits.
     #[must_use]
     pub fn takes_moment(&self, moment: u64) -> bool {
         self.before.is_none_or(|before| moment < before) && self.after.is_none_or(|after| after < moment)
@@ -62,14 +63,15 @@ impl PinQuery {
         })
     }
 
-    /// The name to look up, if the name index lists all matches under it.
+    /// The name to look up in the name index; `None` if that index can't find all matches, as for a substring search.
     pub(crate) fn indexed_name(&self) -> Option<&str> {
         self.name
             .as_deref()
             .filter(|name| !name.is_empty() && !self.is_partial && (!self.ignores_case || name.is_ascii()))
     }
 
-    /// The lowest and the highest age (inverted timestamp) that match; `None` if no timestamp does.
+    /// The query's time range as an inclusive range of bitwise-inverted timestamps, which is how the index stores them;
+    /// `None` if the range is empty.
     pub(crate) fn ages(&self) -> Option<(u64, u64)> {
         let newest = self.before.map_or(Some(u64::MAX), |before| before.checked_sub(1))?;
         let oldest = self.after.map_or(Some(0), |after| after.checked_add(1))?;
@@ -77,15 +79,15 @@ impl PinQuery {
     }
 }
 
-/// The position from which a search continues. Any member can parse its text form.
+/// The cursor from which a pin search continues. Its text form is valid on any member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PinListPosition(pub(crate) QueryPosition);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum QueryPosition {
-    /// At this rank of the index.
+    /// The search uses the pin index, and continues at this sort key.
     Index(Vec<u8>),
-    /// In a pass over the records of all pins.
+    /// The search scans all pin records without the index, and continues after this cursor.
     Scan(Option<PinCursor>),
 }
 
@@ -94,7 +96,7 @@ impl PinListPosition {
     /// of the cluster.
     pub const UNSORTED: Self = Self(QueryPosition::Scan(None));
 
-    /// Parses the text form of a position.
+    /// Parses a search cursor from its `Display` form.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         decode(&HEXLOWER_PERMISSIVE.decode(text.as_bytes()).ok()?).ok().map(Self)

@@ -16,10 +16,11 @@ use crate::storage::keys::KeySpace;
 use crate::storage::record::decode;
 
 impl<T: Table> CatalogReader<T> {
-    /// A page of at most `limit` (1 to [`LIST_LIMIT_MAX`]) pins of an owner, or of all pins, the newest first.
+    /// Lists up to `limit` (1 to [`LIST_LIMIT_MAX`]) pins that match `query`, newest first. If `owner` is set, only
+    /// that owner's pins are searched.
     ///
-    /// A search that begins before the index is complete has the order of [`pins`](Self::pins), and never splits the
-    /// immediate pins of a block. MFS pins, and pins that are being released, are left out.
+    /// A search that begins before the index is complete is ordered like [`pins`](Self::pins) instead, and never splits
+    /// a block's immediate pins across pages. MFS pins, and pins that are being released, are left out.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -42,8 +43,8 @@ impl<T: Table> CatalogReader<T> {
         Ok(ValueAtLogPosition { position, value })
     }
 
-    /// The number of pins that a [search](Self::search_pins) finds, from counters. `None` for a query with a name, and
-    /// before the index is complete.
+    /// Counts the pins that a [search](Self::search_pins) would find, using the index's counters. `None` for a query
+    /// with a name, and before the index is complete.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).

@@ -1,17 +1,19 @@
-//! The key tags of the pin index, whose records are stored in the ledger.
+//! The key tags of the pin index, whose records are stored under `RecordKind::Ledger`.
 
 use crate::storage::keys::KeySpace;
 
-/// The kinds of index records. A *scope* is an owner or the whole cluster, and a *rank* is the inverted time of a pin
-/// with its id.
+/// The kinds of records in the pin index. In their keys, the *scope* is an owner or the whole cluster, and the *rank*
+/// is a pin's bitwise-inverted timestamp followed by its id.
 #[derive(Clone, Copy, Debug)]
 #[repr(u8)]
 pub(crate) enum IndexKeyTag {
-    /// Names of pins, by scope, class and rank.
+    /// The time index. The key is the scope (owner or cluster), the `PinClass` and the pin's sort key; the value is the
+    /// pin's name.
     ByTime = b'0',
-    /// Names of pins, by scope, hash of the name, and rank.
+    /// The name index. The key is the scope (owner or cluster), a hash of the pin's name and the pin's sort key; the
+    /// value is the name.
     ByName = b'1',
-    /// Counters, by scope, class and span.
+    /// Pin counts per time range. The key is the scope (owner or cluster), the `PinClass` and the `PinAgeRange`.
     Counters = b'2',
     Backlog = b'3',
 }

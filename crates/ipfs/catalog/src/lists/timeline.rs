@@ -1,4 +1,4 @@
-//! Pins sorted by time, with a tree of counters above them.
+//! The time index of pins, with a tree of counters that gives the number of pins in each time range.
 //!
 //! A scan is slowed by each deleted key in its range until the table is compacted. So readers descend the tree with
 //! point reads, and scan only the leaves that have pins. Keys hold the inverted timestamp, called the *age*, so that
@@ -12,9 +12,9 @@ use crate::storage::consistent_view::{ReadRowError, record_in, scan};
 use crate::storage::keys::KeySpace;
 use crate::storage::overlay::after_prefix;
 
-/// The pins of one class, of one owner or of the whole cluster.
+/// The time index for the pins of one `PinClass`, either of one owner or of the whole cluster.
 pub(crate) struct PinTimeline {
-    /// The key prefix of all entries.
+    /// The key prefix of this timeline's index entries.
     pub(crate) entries: Vec<u8>,
     counters: Vec<u8>,
 }
@@ -26,13 +26,13 @@ pub(crate) struct PinClass {
     pub(crate) is_complete: bool,
 }
 
-/// The record of a span: its parts with pins in ascending order, and the number of pins in each.
+/// The stored counters of one tree node: the number of each non-empty subrange with its pin count, in ascending order.
 pub(crate) type SpanCounts = Vec<(u16, u64)>;
 
-/// A node of the tree: a range of ages.
+/// A node of the counter tree: a range of ages, which are bitwise-inverted pin timestamps.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PinAgeRange {
-    /// The number of low bits in which the span's ages differ.
+    /// The base-2 logarithm of the range's width.
     bits: u8,
     first: u64,
 }
@@ -48,15 +48,15 @@ impl PinTimeline {
         Self { entries: IndexKeyTag::ByTime.key(keys, name), counters: IndexKeyTag::Counters.key(keys, name) }
     }
 
-    /// Parses the part of a counter's key after the tag.
+    /// Parses a counter's key, without its tag, into the timeline and the time range that it counts.
     pub(crate) fn of_counter(keys: KeySpace, key: &[u8]) -> Option<(Self, PinAgeRange)> {
         let (name, &[bits, first @ ..]) = key.split_last_chunk::<9>()?;
         let span = PinAgeRange { bits, first: u64::from_be_bytes(first) };
         LEVELS.contains(&bits).then(|| (Self::named(keys, name), span))
     }
 
-    /// For each level of the tree, the key of the counter that covers a timestamp, and the part of its span that
-    /// contains the timestamp.
+    /// Returns the path through the counter tree to a timestamp: for each level, the key of the counter record and the
+    /// number of the subrange that contains the timestamp.
     pub(crate) fn path(&self, moment: u64) -> [(Vec<u8>, u16); LEVELS.len()] {
         let mut span = PinAgeRange::ROOT;
         LEVELS.map(|_| {
@@ -67,7 +67,7 @@ impl PinTimeline {
         })
     }
 
-    /// The number of pins in a span whose age is at least `age`.
+    /// Counts the pins in `span` whose age (inverted timestamp) is at least `age`.
     pub(crate) fn count(&self, view: &dyn View, span: PinAgeRange, age: u64) -> Result<u64, ReadRowError> {
         let mut sum = 0_u64;
         if span.is_leaf() {
@@ -85,7 +85,7 @@ impl PinTimeline {
         Ok(sum)
     }
 
-    /// The first `limit` ranks of a span that aren't before `from`, each with its record.
+    /// Returns up to `limit` index entries in `span`, starting at the sort key `from`, as pairs of sort key and value.
     pub(crate) fn page(
         &self,
         view: &dyn View,
@@ -143,7 +143,8 @@ impl PinAgeRange {
     }
 }
 
-/// The first records with the key prefix `start`, from the rank `from` to the age `last`, each with its rank.
+/// Scans up to `limit` index entries with the key prefix `start`, from the sort key `from` through the age (inverted
+/// timestamp) `last`. Returns pairs of sort key and value.
 pub(crate) fn ranks(
     view: &dyn View,
     start: &[u8],
@@ -159,15 +160,17 @@ pub(crate) fn age_of(rank: &[u8]) -> u64 {
     rank.first_chunk().copied().map_or(0, u64::from_be_bytes)
 }
 
-/// The part of a key that names an owner, or the whole cluster. No name is empty, or has the byte 0xff.
+/// Encodes the key segment that selects an owner, or the whole cluster for `None`. This is unambiguous because an
+/// owner's name is never empty and never contains the byte 0xff.
 pub(crate) fn scope(owner: Option<&Owner>) -> Vec<u8> {
     [owner.map_or("", Owner::as_str).as_bytes(), &[0xff]].concat()
 }
 
-/// The width in bits of the spans at each level of counters. The numbers are part of the format.
+/// For each level of the counter tree, the base-2 logarithm of a node's time range in nanoseconds. The numbers are part
+/// of the format.
 pub(crate) const LEVELS: [u8; 5] = [64, 52, 46, 40, 34];
 
-/// A leaf spans 268 ms.
+/// The base-2 logarithm of a leaf's time range in nanoseconds, which makes the range 268 ms.
 const LEAF_BITS: u8 = 28;
 
 const COUNTED_PAGE: usize = 1_024;

@@ -1,6 +1,6 @@
-//! Updates the pin index after a run of entries has been applied.
+//! Updates the pin index after a batch of log entries has been applied.
 //!
-//! A pin that is opened and completed in one run is indexed once, and the pins of a run share the counter writes.
+//! A pin that is created and completed in the same batch is indexed once, and each counter is written once per batch.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,10 +21,10 @@ use crate::storage::consistent_view::{ReadRowError, block_refs_in, pin_in};
 use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::record::encode;
 
-/// The changes of counters, by key and part.
+/// Pending changes to the pin counts, by counter key and subrange number.
 type CounterChanges = BTreeMap<Vec<u8>, BTreeMap<u16, i64>>;
 
-/// Call once, after the last command of the run.
+/// Brings the pin index up to date with the pins that the applied entries changed. Call once, after their last command.
 pub(crate) fn update_index(gradual: &mut GradualPinOverlay, dag: &DagRecordOverlay<'_>) -> Result<(), ReadRowError> {
     let view = dag.view();
     let keys = gradual.store.keys;
@@ -66,7 +66,8 @@ pub(crate) fn update_index(gradual: &mut GradualPinOverlay, dag: &DagRecordOverl
     changes.into_iter().try_for_each(|(key, parts)| write_counter(&mut gradual.store, view, key, parts))
 }
 
-/// The pins that have left the backlog, and perhaps some more.
+/// Returns the pins that the index backfill passed when it advanced from `old` to `new`. The result may include
+/// additional pins.
 fn caught_up(
     view: &dyn View,
     keys: KeySpace,

@@ -1,4 +1,4 @@
-//! The result of applying an entry, and the errors.
+//! The result of applying a log entry to the catalog, and the errors that can occur.
 
 use blockraft_blocks::Multihash;
 use blockraft_types::Position;
@@ -17,25 +17,25 @@ pub struct AppliedEntry {
     pub position: Position,
     /// The outcome of each command in the body, in order; empty for one of Raft's own entries.
     pub outcomes: Vec<AnyOutcome>,
-    /// The changes for the data plane, in order.
+    /// The changes that the block store has to make, in order.
     pub effects: Vec<PayloadChange>,
 }
 
-/// A change that concerns the bytes of a block.
+/// A catalog change that affects whether a block's payload must be stored.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum PayloadChange {
-    /// The block became visible: the payload must stay.
+    /// The block was added to the catalog, so its payload must be kept.
     Live {
         /// The block's multihash.
         multihash: Multihash,
         /// The length of the block in bytes.
         length: u32,
-        /// The bytes of the block, when they came in the log: they have to reach the block store before the log may be
-        /// compacted past this entry.
+        /// The block's bytes, if they were inlined in the log entry. They must be written to the block store before the
+        /// log is compacted past this entry.
         inline: Option<Bytes>,
     },
-    /// The block became invisible: the payload may be reclaimed once the log is compacted past this entry, unless the
-    /// block is visible again by then.
+    /// The block was removed from the catalog. Its payload may be reclaimed once the log is compacted past this entry,
+    /// unless the block has been added again by then.
     Dead {
         /// The block's multihash.
         multihash: Multihash,
@@ -59,13 +59,13 @@ pub enum ApplyError {
         /// The position of the last applied entry.
         applied: Position,
     },
-    /// The entry continues another log than the log applied so far.
+    /// The entry's chain digest doesn't follow from the entries applied so far, so it belongs to a different log.
     #[error("entry {position} belongs to a different log than the entries applied so far")]
     Chain {
         /// The position of the entry.
         position: Position,
     },
-    /// The body does not match the head.
+    /// The entry's body doesn't match the entry's header.
     #[error("the body of entry {position} is damaged")]
     Body {
         /// The position of the entry.
@@ -80,7 +80,7 @@ pub enum ApplyError {
         #[source]
         source: DecodeBatchError,
     },
-    /// A row needed by the entry could not be read.
+    /// A catalog record needed to apply the entry could not be read.
     #[error("reading the catalog to apply log entry {position}")]
     Row {
         /// The position of the entry.
@@ -89,10 +89,10 @@ pub enum ApplyError {
         #[source]
         source: ReadRowError,
     },
-    /// The entries could not be written.
+    /// The changes made by the entries could not be written to the table.
     #[error("writing the catalog changes of the log entries up to {position}")]
     Write {
-        /// The last entry of the call.
+        /// The position of the last entry that the failed call tried to apply.
         position: Position,
         /// The error of the table.
         #[source]

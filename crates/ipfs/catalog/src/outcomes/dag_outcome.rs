@@ -1,4 +1,4 @@
-//! The outcomes of commands for gradual pins, and the type for the outcomes of all commands.
+//! The outcomes of gradual pin commands, and an enum for the outcome of any command.
 
 use blockraft_types::{ImportId, Position};
 use serde::{Deserialize, Serialize};
@@ -14,7 +14,7 @@ use crate::tiering::command_position::CommandPosition;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum DagOutcome {
-    /// A pin is open, and holds no block yet.
+    /// A gradual pin was created. It protects no blocks yet.
     PinOpened {
         /// The pin.
         pin: PinId,
@@ -26,26 +26,26 @@ pub enum DagOutcome {
     },
     /// No change: the pin does not exist, or all its blocks were released.
     PinAbsent,
-    /// All blocks that the pin covers are held.
+    /// The pin is complete: all of its blocks are protected.
     PinComplete,
-    /// The step is done, and further steps have work to do.
+    /// One step of the pin has run, and more steps are needed.
     PinGoesOn {
-        /// The number of known DAG nodes that the pin does not hold yet, or has yet to release.
+        /// The number of discovered DAG nodes that the pin has yet to protect or release.
         wanted: u64,
     },
-    /// No DAG node can be held until blocks or links arrive: each wanted DAG node was examined without success.
-    /// [`CatalogReader::lacking`](crate::CatalogReader::lacking) names the missing parts.
+    /// The pin can't progress until more blocks or links arrive: every remaining DAG node is missing one or the other.
+    /// [`CatalogReader::lacking`](crate::CatalogReader::lacking) lists what is missing.
     PinStuck {
-        /// The number of DAG nodes without a block or without links.
+        /// The number of DAG nodes whose block or links are missing.
         lacking: u64,
     },
-    /// The pin is being released: further steps drop its holds.
+    /// The pin is being removed: further steps release its blocks.
     PinReleasing,
     /// All blocks of the pin were released, and the pin does not exist any more.
     PinReleased,
-    /// No change: the session of the command has already carried the command out.
+    /// No change: the command is a retry that its session has already executed.
     Repeated {
-        /// The entry that carried the command out.
+        /// The log entry in which the command was first executed.
         position: Position,
     },
     /// No change: the session rejects the command, or has used its request id for another command. The
@@ -62,40 +62,42 @@ pub enum DagOutcome {
     Published,
     /// No change: the import was ended before, has expired, or never existed.
     ImportExpired,
-    /// No change: the pin does not hold all its blocks yet, or is being released.
+    /// No change: the pin doesn't protect all its blocks yet, or is being released.
     PinIncomplete,
-    /// The blocks that could be collected are invisible.
+    /// The blocks that were eligible for garbage collection have been removed from the catalog.
     Collected {
-        /// The number of these blocks.
+        /// The number of removed blocks.
         blocks: u32,
-        /// The total length of these blocks in bytes.
+        /// The total size of the removed blocks in bytes.
         bytes: u64,
     },
     /// No change: an open import began before the first `CollectOlder`, and therefore protects all blocks.
     CollectionHeld,
-    /// The blocks that are visible stay until all open imports have ended.
+    /// The blocks that are in the catalog had their age reset, so they won't be garbage-collected until all currently
+    /// open imports have ended.
     Renewed,
     /// All [request commands](crate::RequestCommand) may be proposed.
     Enabled,
-    /// An import is open.
+    /// A new import was opened.
     ImportOpened {
         /// The import.
         import: ImportId,
     },
     /// No change: the maximum number of imports is open.
     ImportsFull,
-    /// The root had a complete pin with this mode and name. If that pin has another CID version, `pin` needs steps.
+    /// The root already had a complete pin with this mode and name. If that pin has another CID version, the returned
+    /// `pin` is a different one and still has to be advanced.
     AlreadyPinned {
         /// The pin with the requested CID version.
         pin: PinId,
     },
-    /// No change: the pin exists with other notes.
+    /// No change: the pin already exists with different metadata.
     OtherNotes,
-    /// No change: the request concerns direct pins, and the root has a recursive pin.
+    /// No change: a direct pin was to be added or removed, but the root is pinned recursively.
     PinnedRecursively,
     /// The selected pins are removed, or being released.
     PinsRemoved {
-        /// The widest mode among the pins; `None` if there was no such pin.
+        /// `Recursive` if any removed pin was recursive, otherwise `Direct`; `None` if no pin matched.
         widest: Option<PinMode>,
     },
     /// A tiered storage command was executed.
@@ -105,13 +107,13 @@ pub enum DagOutcome {
     },
     /// No change: the state of the bucket doesn't allow the command.
     ColdRefused,
-    /// The command is carried out, and has no further result.
+    /// The command succeeded, and has no result to report.
     Done,
     /// No change: the owner does not exist.
     OwnerAbsent,
     /// The owner's quota has no free space for the upload, for another pin, or for the next block of a pin.
     OverQuota,
-    /// No change: the owner lacks the right, or the [change of the owner](crate::OwnerChange) is refused.
+    /// No change: the owner lacks permission for the command, or the [owner change](crate::OwnerChange) is refused.
     NotAllowed,
     /// No change: a reference keeps the selected pins as its [versions](crate::ReferenceRetention).
     PinKept,
@@ -128,8 +130,8 @@ pub enum AnyOutcome {
 }
 
 impl AnyOutcome {
-    /// The outcome as a session records it: [`Outcome::Nothing`] for a [`DagCommand`](crate::DagCommand) of the
-    /// entry at `position`.
+    /// Converts the outcome to the form that a session stores. The outcome of a [`DagCommand`](crate::DagCommand) is
+    /// stored as [`Outcome::Nothing`] at `position`.
     #[must_use]
     pub const fn settled(self, position: Position) -> RecordedOutcome {
         match self {

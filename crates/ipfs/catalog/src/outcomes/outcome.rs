@@ -1,4 +1,4 @@
-//! The outcomes of basic commands, and their numbers.
+//! The outcomes of basic commands, and their numeric codes.
 
 use blockraft_types::Position;
 use serde::{Deserialize, Serialize};
@@ -6,12 +6,13 @@ use thiserror::Error;
 
 use crate::commands::batch::COMMANDS_MAX;
 
-/// The outcome of one command, and the entry that carried the command out.
+/// The outcome of one command, and the log entry in which the command was executed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct RecordedOutcome {
     /// The outcome.
     pub outcome: Outcome,
-    /// The entry that carried the command out. For a repeated command of a session, the first entry with the command.
+    /// The log entry in which the command was executed. For a retried command of a session, the first entry that
+    /// contained it.
     pub position: Position,
 }
 
@@ -19,27 +20,27 @@ pub struct RecordedOutcome {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(into = "u8", try_from = "u8")]
 pub enum Outcome {
-    /// The put made the block visible.
+    /// The put added the block to the catalog.
     Created,
-    /// The block was visible before the put, and the row of the first put is unchanged.
+    /// The block was already in the catalog, so the put added no new record.
     AlreadyPresent,
-    /// The delete made the block invisible.
+    /// The delete removed the block from the catalog.
     Deleted,
-    /// The block was not visible before.
+    /// The block wasn't in the catalog.
     Absent,
     /// The command was a no-op.
     Nothing,
-    /// A session begins.
+    /// A new session was opened.
     SessionOpened,
     /// No change: the session has expired, or never existed. Whether an earlier copy of the command was carried out
     /// before the session expired is unknown.
     SessionExpired,
     /// No change: the session has too many outcomes that the client hasn't acknowledged.
     SessionFull,
-    /// No change: a later request declared that the client no longer needs the outcome of the command. The earlier
-    /// outcome is forgotten.
+    /// No change: a later request of the session declared that the client no longer needs this command's outcome, so
+    /// the session has discarded it.
     Overtaken,
-    /// An import is open.
+    /// A new import was opened.
     ImportOpened,
     /// No change: the maximum number of imports is open.
     ImportsFull,
@@ -53,20 +54,20 @@ pub enum Outcome {
     Linked,
     /// No change: a block may have links and pins under only [a few](crate::block_refs::CODECS_MAX) codecs.
     TooManyCodecs,
-    /// All blocks that the pin covers are held.
+    /// The pin was added, and all of its blocks are protected.
     Pinned,
     /// The pin existed before.
     AlreadyPinned,
     /// No change: blocks, or their links, are missing in the DAG below the root.
-    /// [`CatalogReader::reach`](crate::CatalogReader::reach) names the missing parts.
+    /// [`CatalogReader::reach`](crate::CatalogReader::reach) lists what is missing.
     Incomplete,
-    /// No change: the pin would cover [too much](crate::pin::PinLimits).
+    /// No change: the DAG exceeds the [size limits](crate::pin::PinLimits) of an immediate pin.
     TooLarge,
     /// The pin is removed.
     Unpinned,
     /// The pin did not exist.
     NotPinned,
-    /// The collector made the block invisible.
+    /// Garbage collection removed the block from the catalog.
     Collected,
     /// No change: while an import is open, [`Collect`](crate::Command::Collect) removes no block.
     HeldByImport,
@@ -74,14 +75,14 @@ pub enum Outcome {
     HeldByPin,
 }
 
-/// Why bytes are not a list of outcomes.
+/// Why a list of command outcomes couldn't be decoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum DecodeOutcomesError {
     /// The bytes are empty: even the version is missing.
     #[error("the encoded list of command outcomes is empty")]
     Empty,
-    /// This release does not read the version of the list.
+    /// The list has a format version that this release doesn't support.
     #[error("outcome list version {found} is not supported; the newest supported version is {supported}")]
     Version {
         /// The version of the list.
@@ -89,25 +90,25 @@ pub enum DecodeOutcomesError {
         /// The newest version that this release reads.
         supported: u8,
     },
-    /// The list ends inside an outcome.
+    /// The list is truncated in the middle of an outcome.
     #[error("the outcome list is truncated after {outcomes} outcomes")]
     Short {
         /// The number of complete outcomes.
         outcomes: usize,
     },
-    /// More outcomes than a batch has commands.
+    /// The list has more outcomes than a batch can have commands.
     #[error("{found} outcomes in one list, at most {COMMANDS_MAX} are allowed")]
     TooMany {
         /// The number of outcomes.
         found: usize,
     },
-    /// A list with outcomes of gradual pins or references can't be read.
+    /// A list with outcomes of gradual pin or reference commands is malformed.
     #[error("decoding the outcomes of incremental pin or reference commands")]
     Malformed,
-    /// An outcome's number is unknown.
+    /// An outcome has an unknown numeric code.
     #[error("unknown command outcome code {found}")]
     Unknown {
-        /// The number.
+        /// The unknown code.
         found: u8,
     },
 }

@@ -59,7 +59,8 @@ impl AnyOutcome {
     }
 }
 
-/// A version byte, then a byte per outcome. If another entry carried the command out, its position follows the byte.
+/// Encodes basic outcomes as a version byte followed by one byte per outcome. If a command was executed in an entry
+/// other than `position`, that entry's position follows its byte.
 fn encode_basic(settled: &[RecordedOutcome], position: Position) -> Bytes {
     let is_repeated = |settled: &RecordedOutcome| settled.position != position;
     let version = if settled.iter().any(is_repeated) { REPEATS_VERSION } else { OUTCOMES_VERSION };
@@ -107,12 +108,12 @@ fn take_position(rest: &mut &[u8]) -> Option<Position> {
     Some(Position { term: Term(u64::from_le_bytes(*term)), index: LogIndex(u64::from_le_bytes(*index)) })
 }
 
-/// A list with outcomes of the entry itself only.
+/// The format version of a list whose commands were all executed in the entry that the list belongs to.
 const OUTCOMES_VERSION: u8 = 1;
-/// A list that contains outcomes of earlier entries.
+/// The format version of a list that includes retried commands, which were executed in earlier entries.
 const REPEATS_VERSION: u8 = 2;
-/// A list with outcomes of gradual pins or references.
+/// The format version of a list with outcomes of gradual pin or reference commands.
 const DAG_VERSION: u8 = 3;
 
-/// The flag in an outcome's byte that says that a position follows.
+/// The bit that is set in an outcome's byte if a log position follows it.
 const REPEATED: u8 = 0x80;

@@ -1,15 +1,15 @@
 //! The possible outcomes of each command, as one enum per command.
 //!
-//! A replica stores and sends outcomes as the single enum [`Outcome`], since the bytes of outcomes are part of formats.
-//! The caller of a command converts the outcome into the enum of the command. A [`MismatchedCommandOutcome`] reports an outcome
-//! that belongs to another command.
+//! A replica stores and sends outcomes as the single enum [`Outcome`], because its encoding is part of the storage and
+//! wire formats. The caller of a command converts the outcome into the enum of the command. A
+//! [`MismatchedCommandOutcome`] reports an outcome that belongs to another command.
 
 use thiserror::Error;
 
 use crate::commands::command::Command;
 use crate::outcomes::outcome::Outcome;
 
-/// An outcome that the requested command never has.
+/// The error for an outcome that the issued command can't produce.
 ///
 /// If a request id is reused, the session returns the outcome of the command that used the id first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Error)]
@@ -62,9 +62,9 @@ macro_rules! command_outcomes {
 command_outcomes! {
     /// The outcome of a [`Put`](Command::Put).
     PutOutcome {
-        /// The block became visible.
+        /// The block was added to the catalog.
         Created = Created,
-        /// The block was visible before.
+        /// The block was already in the catalog.
         AlreadyPresent = AlreadyPresent,
     }
 }
@@ -72,9 +72,9 @@ command_outcomes! {
 command_outcomes! {
     /// The outcome of a [`Delete`](Command::Delete).
     DeleteOutcome {
-        /// The block became invisible.
+        /// The block was removed from the catalog.
         Deleted = Deleted,
-        /// The block was not visible before.
+        /// The block wasn't in the catalog.
         Absent = Absent,
         /// No change: a pin covers the block.
         HeldByPin = HeldByPin,
@@ -92,7 +92,7 @@ command_outcomes! {
 command_outcomes! {
     /// The outcome of an [`OpenSession`](Command::OpenSession).
     OpenSessionOutcome {
-        /// A session begins.
+        /// A new session was opened.
         Opened = SessionOpened,
     }
 }
@@ -100,7 +100,7 @@ command_outcomes! {
 command_outcomes! {
     /// The outcome of an [`OpenImport`](Command::OpenImport).
     OpenImportOutcome {
-        /// An import is open.
+        /// A new import was opened.
         Opened = ImportOpened,
         /// No change: the maximum number of imports is open.
         TooMany = ImportsFull,
@@ -132,7 +132,7 @@ command_outcomes! {
     ExpireImportOutcome {
         /// The import isn't open any more.
         Ended = ImportEnded,
-        /// No change: the import was kept in the meantime.
+        /// No change: the import received a keep-alive in the meantime.
         Kept = ImportKept,
         /// No change: the import wasn't open any more.
         Expired = ImportExpired,
@@ -146,7 +146,7 @@ command_outcomes! {
         Linked = Linked,
         /// The links were recorded before, and stay unchanged.
         AlreadyLinked = AlreadyPresent,
-        /// No change: the block isn't visible.
+        /// No change: the block isn't in the catalog.
         Absent = Absent,
         /// No change: the block already has links or pins under the maximum number of other codecs.
         TooManyCodecs = TooManyCodecs,
@@ -156,13 +156,13 @@ command_outcomes! {
 command_outcomes! {
     /// The outcome of a [`Pin`](Command::Pin).
     PinOutcome {
-        /// All blocks that the pin covers are held.
+        /// The pin was added, and all of its blocks are protected.
         Pinned = Pinned,
         /// The pin existed before.
         AlreadyPinned = AlreadyPinned,
         /// No change: blocks, or their links, are missing.
         Incomplete = Incomplete,
-        /// No change: the pin would cover too much.
+        /// No change: the DAG exceeds the size limits of an immediate pin.
         TooLarge = TooLarge,
         /// No change: the root already has links or pins under the maximum number of other codecs.
         TooManyCodecs = TooManyCodecs,
@@ -182,9 +182,9 @@ command_outcomes! {
 command_outcomes! {
     /// The outcome of a [`Collect`](Command::Collect).
     CollectOutcome {
-        /// The block became invisible.
+        /// The block was removed from the catalog.
         Collected = Collected,
-        /// The block was not visible before.
+        /// The block wasn't in the catalog.
         Absent = Absent,
         /// No change: an import is open.
         HeldByImport = HeldByImport,
@@ -236,7 +236,7 @@ impl Command {
 }
 
 impl Outcome {
-    /// Why the command of a session was not carried out; `None` if the session let the command through.
+    /// Why the session rejected the command; `None` if this outcome isn't a session rejection.
     #[must_use]
     pub const fn session_rejection(self) -> Option<SessionRejection> {
         match self {

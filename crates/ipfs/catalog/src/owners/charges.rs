@@ -1,4 +1,4 @@
-//! Records which owners are charged for a block that no pin holds.
+//! Records which owners' quotas are charged for an unpinned block.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,14 +10,15 @@ use crate::owners::owner::Owner;
 use crate::storage::keys::KeySpace;
 use crate::storage::record::{DecodeRecordError, decode, decode_as, encode, encode_as};
 
-/// The charges for one block.
+/// The quota charges for one unpinned block.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct BlockQuotaCharges {
-    /// The last entry that announced a put of the block.
+    /// The index of the last log entry that charged for the block ahead of a put.
     pub(crate) announced: LogIndex,
-    /// The bytes that each owner has paid.
+    /// The number of bytes charged to each owner's quota for the block.
     pub(crate) payers: BTreeMap<Owner, u32>,
-    /// The uploads that each owner's charge belongs to. A charge that isn't listed here can't be discarded.
+    /// For each owner, the ids of the uploads that include the block. The charge of an owner that isn't listed here
+    /// can't be discarded.
     #[serde(skip)]
     pub(crate) uploads: BTreeMap<Owner, BTreeSet<u64>>,
 }
@@ -27,7 +28,7 @@ impl BlockQuotaCharges {
         [&keys.ledger(CHARGES), multihash.as_bytes()].concat()
     }
 
-    /// Decodes a record, and the part of its key after the tag.
+    /// Decodes a charge record and its block's multihash. `key` is the record's key without its tag prefix.
     pub(crate) fn decode(key: &[u8], record: &[u8]) -> Result<(Multihash, Self), DecodeRecordError> {
         Ok((
             Multihash::from_bytes(key).map_err(|source| DecodeRecordError::Key { source })?,
@@ -47,7 +48,7 @@ impl BlockQuotaCharges {
         if self.uploads.is_empty() { encode(self) } else { encode_as(UPLOADS_VERSION, &(self, &self.uploads)) }
     }
 
-    /// Adds an upload of the block. Returns whether the owner has to pay.
+    /// Records that `owner` uploads the block. Returns whether this adds a new charge to the owner's quota.
     pub(crate) fn add(&mut self, owner: &Owner, length: u32, upload: Option<u64>) -> bool {
         let pays = self.payers.len() < PAYERS_MAX && !self.payers.contains_key(owner);
         if pays {
@@ -63,7 +64,8 @@ impl BlockQuotaCharges {
         pays
     }
 
-    /// Removes an upload. Returns the owner's payment if that was its last upload of the block.
+    /// Removes one of the owner's uploads from the record. If it was the last one, drops the owner's charge and returns
+    /// the number of bytes to refund.
     pub(crate) fn discard(&mut self, owner: &Owner, upload: u64) -> Option<u32> {
         let uploads = self.uploads.get_mut(owner)?;
         uploads.remove(&upload);
@@ -74,24 +76,26 @@ impl BlockQuotaCharges {
         self.payers.remove(owner)
     }
 
-    /// By how much the usage of `owner` grows when one of its pins takes hold of a block with these charges.
+    /// The bytes of a block that `owner` hasn't been charged for yet, which is how much its usage grows when it pins
+    /// the block.
     pub(crate) fn unpaid(charges: Option<Self>, owner: &Owner, length: u32) -> u64 {
         length.saturating_sub(charges.and_then(|charges| charges.payers.get(owner).copied()).unwrap_or(0)).into()
     }
 }
 
-/// The tag of these records in the ledger.
+/// The key tag of `BlockQuotaCharges` records.
 pub(crate) const CHARGES: u8 = b'c';
 
-/// The tag of the record that counts these records. It is stored unless the count is 0.
+/// The key tag of the record that stores the number of charged blocks. That record is absent while the number is 0.
 pub(crate) const CHARGED_BLOCKS: u8 = b'n';
 
-/// The maximum number of owners that are charged for one block. Further owners get it for free, which limits the
+/// The maximum number of owners that are charged for one block. Further owners aren't charged, which limits the
 /// record's size. The number is part of the format.
 pub(crate) const PAYERS_MAX: usize = 16;
 
-/// With more uploads of one block, the owner's charge can't be discarded. The number is part of the format.
+/// The maximum number of uploads tracked per block and owner. Beyond it, the owner's charge can no longer be discarded.
+/// The number is part of the format.
 const UPLOADS_MAX: usize = 64;
 
-/// The record version that includes uploads.
+/// The version of the charge record that includes upload ids.
 const UPLOADS_VERSION: u8 = 2;

@@ -1,4 +1,5 @@
-//! Tracks the garbage of each owner while entries are applied.
+//! Tracks each owner's garbage while entries are applied: blocks that only this owner has stored, and that are neither
+//! pinned nor charged to a quota.
 
 use blockraft_blocks::Multihash;
 use blockraft_table::table::View;
@@ -14,7 +15,8 @@ use crate::storage::keys::RecordKind;
 use crate::storage::record::encode;
 
 impl GradualPinOverlay {
-    /// Makes `owner` the origin of an absent block that nobody was charged for.
+    /// Records `owner` as the sole uploader of a block that isn't in the catalog yet and that nobody else is charged
+    /// for.
     pub(super) fn add_origin(&mut self, view: &dyn View, name: &Multihash, owner: &Owner) -> Result<(), ReadRowError> {
         if !self.has_origins(view)? {
             self.store.add(RecordKind::Ledger, self.store.keys.ledger(HAS_ORIGINS), encode(&()));
@@ -39,8 +41,8 @@ impl GradualPinOverlay {
         self.change_origin(dag, name, &before, after.as_ref())
     }
 
-    /// Updates the block's origin after a put. Once somebody else has stored the block too, it can no longer be deleted
-    /// as the owner's garbage.
+    /// Updates the block's `SoleUploaderRecord` after a put. Once somebody else has stored the block too, it can no
+    /// longer be deleted as the owner's garbage.
     pub(crate) fn note_put(
         &mut self,
         dag: &DagRecordOverlay<'_>,
@@ -53,7 +55,8 @@ impl GradualPinOverlay {
         origin.map_or(Ok(()), |origin| self.change_origin(dag, name, &origin, None))
     }
 
-    /// Updates the owner's garbage after a block's presence, holders or charges have changed.
+    /// Re-evaluates whether a block counts as its sole uploader's garbage, after it was removed or its pin count or
+    /// quota charges changed.
     pub(super) fn review_garbage(&mut self, dag: &DagRecordOverlay<'_>, name: &Multihash) -> Result<(), ReadRowError> {
         let Some(before) = self.origin(dag.view(), name)? else { return Ok(()) };
         let is_used =
@@ -63,7 +66,7 @@ impl GradualPinOverlay {
         self.change_origin(dag, name, &before, after.as_ref())
     }
 
-    /// Subtracts `before` from an owner's uncharged bytes, and adds `after`.
+    /// Updates the field of an owner's `BytesOutsideQuota` that `count` selects: subtracts `before` and adds `after`.
     pub(super) fn change_uncharged(
         &mut self,
         view: &dyn View,
@@ -119,6 +122,6 @@ impl GradualPinOverlay {
     }
 }
 
-/// The maximum number of sessions in a block's origin record. A node uses one session at a time for all uploads of
-/// owners. The number is part of the format.
+/// The maximum number of sessions in a block's `SoleUploaderRecord`. A node uses one session at a time for all uploads
+/// of owners. The number is part of the format.
 const SESSIONS_MAX: usize = 16;

@@ -11,17 +11,17 @@ use thiserror::Error;
 #[serde(into = "String", try_from = "String")]
 pub struct Owner(String);
 
-/// The text can't be the name of an owner.
+/// The error for a string that isn't a valid owner name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("the name of an owner must have 1 to {OWNER_BYTES_MAX} of these characters: A-Z a-z 0-9 . _ - @")]
 #[non_exhaustive]
 pub struct InvalidOwner;
 
 impl Owner {
-    /// Checks a name.
+    /// Validates an owner name.
     ///
     /// # Errors
-    /// The name is empty, is too long, or has another character.
+    /// The name is empty, is too long, or contains a character that isn't allowed.
     pub fn new(name: impl Into<String>) -> Result<Self, InvalidOwner> {
         let name = name.into();
         let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-@".contains(&byte));

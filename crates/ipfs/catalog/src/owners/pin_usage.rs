@@ -1,5 +1,5 @@
-//! How pins count towards an owner's usage since [`ClusterVersion::Hosting`](crate::ClusterVersion::Hosting): the
-//! largest pin of each root counts, and a pin request counts when it is complete.
+//! How pins count towards an owner's usage since [`ClusterVersion::Hosting`](crate::ClusterVersion::Hosting): of
+//! several pins with the same root only the largest counts, and a pin request counts only once it is complete.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,8 @@ use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::{DecodeRecordError, decode, encode};
 
-/// For one owner and root, the number of pins with each [counted size](counted_bytes). Stored for two pins or more.
+/// For one owner and root, maps each [counted size](counted_bytes) to the number of pins with that size. Stored only if
+/// the owner has at least two pins of the root.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RootPinSizeCounts(BTreeMap<u64, u64>);
 
@@ -27,8 +28,8 @@ impl RootPinSizeCounts {
         [&keys.ledger(ROOT_SIZES), root.multihash.as_bytes(), &codec, owner.as_str().as_bytes()].concat()
     }
 
-    /// The bytes that a pin may still take, given the stored sizes of its root and the owner's free quota. `None` if
-    /// the bytes that a pin request already has no longer fit.
+    /// How many more bytes `pin` may add, given the sizes of the owner's pins with the same root and the owner's free
+    /// quota. `None` if the bytes that a pin request has already pinned no longer fit in the quota.
     pub(crate) fn budget(stored: Option<Self>, pin: &GradualPin, free_bytes: u64) -> Option<u64> {
         free_bytes
             .saturating_add(stored.map_or_else(|| counted_bytes(pin), |sizes| sizes.largest()))
@@ -48,7 +49,8 @@ impl RootPinSizeCounts {
     }
 }
 
-/// The size of a pin, or 0 for an incomplete pin request. Only private holds can be checked against the quota later.
+/// The size with which a pin counts toward its owner's usage: 0 for an incomplete pin request in `HoldMode::Private`,
+/// otherwise the pin's size. Only that mode allows the quota check to be deferred.
 pub(crate) fn counted_bytes(pin: &GradualPin) -> u64 {
     if pin.phase == PinPhase::Filling && pin.terms.waits && pin.holding == HoldMode::Private { 0 } else { pin.bytes }
 }
@@ -83,7 +85,8 @@ impl GradualPinOverlay {
         Ok(())
     }
 
-    /// Converts the usage of all owners from the earlier rule, by which every pin counted in full.
+    /// Recomputes the usage of all owners when the cluster leaves the earlier accounting rule, under which every pin
+    /// counted in full.
     pub(crate) fn convert_usage(&mut self, view: &dyn View) -> Result<(), ReadRowError> {
         let keys = self.store.keys;
         if self.page(view, &keys.ledger(OWNERS), None, 1)?.is_empty() {
@@ -94,7 +97,7 @@ impl GradualPinOverlay {
             let Some((owner, _)) = OwnerUsage::of_pin(&pin) else { return Ok(()) };
             let key = RootPinSizeCounts::key(keys, owner, &pin.root);
             let mut sizes = RootPinSizeCounts::default();
-            // Otherwise an earlier pin has counted the root.
+            // If the record exists, an earlier pin in this scan has already added this root's size to the usage.
             if !this.store.has(view, &key)? {
                 this.each(view, &keys.roots_by(&pin.root, owner), |this, id| {
                     this.add_size(view, &decode(id).map_err(damaged)?, &mut sizes)
@@ -113,7 +116,8 @@ impl GradualPinOverlay {
         })
     }
 
-    /// Returns by how much the owner's usage falls.
+    /// Removes a pin from the size accounting of its root. Returns the number of bytes by which the owner's usage
+    /// falls.
     fn leave_root(&mut self, view: &dyn View, owner: &Owner, pin: &GradualPin) -> Result<u64, ReadRowError> {
         let key = RootPinSizeCounts::key(self.store.keys, owner, &pin.root);
         let bytes = counted_bytes(pin);
@@ -125,7 +129,7 @@ impl GradualPinOverlay {
         Ok(bytes.saturating_sub(sizes.largest()))
     }
 
-    /// Returns by how much the owner's usage grows.
+    /// Adds a pin to the size accounting of its root. Returns the number of bytes by which the owner's usage grows.
     fn join_root(&mut self, view: &dyn View, owner: &Owner, id: PinId, pin: &GradualPin) -> Result<u64, ReadRowError> {
         let mut sizes = self.other_sizes(view, owner, id, &pin.root)?;
         let bytes = counted_bytes(pin);
@@ -142,7 +146,8 @@ impl GradualPinOverlay {
         Ok(growth)
     }
 
-    /// The sizes of an owner's pins of `root`. The pin `id` must not count for that owner yet.
+    /// The sizes of the owner's pins of `root`, excluding the pin `id`, which must not be part of that owner's usage
+    /// yet.
     pub(crate) fn other_sizes(
         &self,
         view: &dyn View,
@@ -154,7 +159,8 @@ impl GradualPinOverlay {
             return Ok(sizes);
         }
         let mut sizes = RootPinSizeCounts::default();
-        // There is at most one other pin, and a pin that is being renamed may have two keys.
+        // Without a stored record there is at most one other pin, and the pin `id` may have two keys while it is being
+        // renamed, so three keys are enough.
         for (_, other) in self.page(view, &self.store.keys.roots_by(root, owner), None, 3)? {
             let other: PinId = decode(&other).map_err(damaged)?;
             if other != id {
@@ -205,7 +211,7 @@ const fn damaged(source: DecodeRecordError) -> ReadRowError {
     ReadRowError::Pin { source }
 }
 
-/// The tag of [`RootPinSizeCounts`] in the ledger.
+/// The key tag of [`RootPinSizeCounts`] records.
 pub(crate) const ROOT_SIZES: u8 = b's';
 
 const PAGE: usize = 256;

@@ -1,4 +1,4 @@
-//! Reading owners and their charges.
+//! Reads owner records and quota charges from the catalog.
 
 use std::collections::BTreeMap;
 
@@ -50,7 +50,8 @@ impl<T: Table> CatalogReader<T> {
         })
     }
 
-    /// The absent blocks, among the next [`LIST_LIMIT_MAX`] charged ones, whose last charge is no later than `through`.
+    /// Scans the next [`LIST_LIMIT_MAX`] blocks with quota charges, and lists those to refund: blocks that aren't in
+    /// the catalog and were last charged at or before the log index `through`.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -72,7 +73,8 @@ impl<T: Table> CatalogReader<T> {
         Ok(ValueAtLogPosition { position, value: PinPage { items, next: charged.next } })
     }
 
-    /// The blocks, among the next [`LIST_LIMIT_MAX`] charged ones, that an [upload](crate::OwnerChange::Upload) pays for.
+    /// Scans the next [`LIST_LIMIT_MAX`] blocks with quota charges, and lists those that belong to the given
+    /// [upload](crate::OwnerChange::Upload).
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -95,7 +97,8 @@ impl<T: Table> CatalogReader<T> {
         })
     }
 
-    /// Those of `names` that an upload pays for and hasn't acknowledged, with the bytes paid.
+    /// Returns the blocks in `names` that are charged to `upload` and not yet acknowledged, each with the number of
+    /// bytes charged.
     pub fn charges_of_upload(
         &self,
         owner: &Owner,
@@ -117,9 +120,9 @@ impl<T: Table> CatalogReader<T> {
         Ok(ValueAtLogPosition { position, value })
     }
 
-    /// The commands that discard abandoned uploads: blocks that were neither pinned nor acknowledged when their
+    /// Returns the commands that discard abandoned uploads: blocks that were neither pinned nor acknowledged when their
     /// upload's import ended, for example because the node crashed. Reads the same page as
-    /// [`refundable`](Self::refundable), and only charges up to `through`.
+    /// [`refundable`](Self::refundable), and ignores blocks charged after the log index `through`.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -129,7 +132,8 @@ impl<T: Table> CatalogReader<T> {
         through: LogIndex,
     ) -> Result<Vec<(Owner, OwnerChange)>, ReadRowError> {
         let ValueAtLogPosition { position, value: imports } = self.imports()?;
-        // The import of a later charge may be missing from the list.
+        // Ignore charges made after `imports` was read: their import may be missing from that list, so they would
+        // wrongly look abandoned.
         let through = through.min(position.index);
         let view = self.view();
         let (_, keys) = self.moment(view.as_ref())?;
@@ -182,7 +186,7 @@ impl<T: Table> CatalogReader<T> {
         }
     }
 
-    /// The next [`LIST_LIMIT_MAX`] blocks of an owner's [garbage](BytesOutsideQuota::garbage_bytes).
+    /// Lists up to [`LIST_LIMIT_MAX`] further blocks of an owner's [garbage](BytesOutsideQuota::garbage_bytes).
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -205,7 +209,8 @@ impl<T: Table> CatalogReader<T> {
         Ok(ValueAtLogPosition { position, value: BlockRowPage { rows, next: listed.next } })
     }
 
-    /// The unpinned uploads of an owner that nobody else has stored, among the next [`LIST_LIMIT_MAX`] charged blocks.
+    /// Scans the next [`LIST_LIMIT_MAX`] blocks with quota charges, and lists the owner's unpinned uploads that nobody
+    /// else has stored.
     pub fn sole_uploads(
         &self,
         owner: &Owner,
@@ -225,8 +230,8 @@ impl<T: Table> CatalogReader<T> {
         Ok(ValueAtLogPosition { position, value: BlockRowPage { rows, next: charged.next } })
     }
 
-    /// For blocks that were found before this call, whether a put must go through the log all the same: the block could
-    /// otherwise be deleted as an owner's garbage, or has just been.
+    /// For each block that the caller has already found in the catalog, whether a put must still be written to the log.
+    /// That is the case if the block could otherwise be deleted as one owner's garbage, or has just been deleted.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -243,8 +248,8 @@ impl<T: Table> CatalogReader<T> {
             .collect()
     }
 
-    /// The minimum size of a pin that has stopped at its owner's quota: the bytes that it holds, plus the block that
-    /// didn't fit.
+    /// A lower limit for the full size of a pin that has stopped at its owner's quota: the bytes pinned so far, plus
+    /// the block that didn't fit.
     pub fn least_pin_bytes(&self, pin: &GradualPin) -> Result<u64, ReadRowError> {
         let next = pin.stopped_at.as_deref().filter(|name| pin.blocks == 0 || **name != pin.root.multihash);
         let Some(name) = next else { return Ok(pin.bytes) };
@@ -273,7 +278,8 @@ impl<T: Table> CatalogReader<T> {
                 free_bytes,
             ) {
                 None => return Ok(true),
-                // The pin holds its root, so it stopped because of the bytes that it already had.
+                // The root is already pinned, so the pin didn't stop at a new block: it stopped because its existing
+                // bytes didn't fit, and now they do.
                 Some(_) if pin.blocks > 0 && **name == pin.root.multihash => return Ok(false),
                 Some(budget) => free_bytes = budget,
             }

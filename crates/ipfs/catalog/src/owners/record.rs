@@ -11,11 +11,11 @@ use crate::pins::label::Label;
 use crate::storage::keys::KeySpace;
 use crate::storage::record::{DecodeRecordError, decode};
 
-/// The rights and the usage of an owner.
+/// The quota, permissions and storage usage of an owner.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct OwnerRecord {
-    /// The limit for [`OwnerUsage::bytes`].
+    /// The maximum for [`OwnerUsage::bytes`]; `None` for no limit.
     pub quota: Option<u64>,
     /// The references that the owner may change: at most [`GRANTS_MAX`].
     pub references: BTreeSet<Label>,
@@ -35,20 +35,21 @@ pub struct OwnerUsage {
     pub shared_pins: u64,
     /// The sum of the pinned roots' sizes. A block below two different roots counts twice.
     pub pinned_bytes: u64,
-    /// The number of uploaded or fetched blocks that no pin has held since.
+    /// The number of blocks that the owner has uploaded or fetched and that haven't been pinned since.
     pub uploaded_blocks: u64,
-    /// The total length of these blocks.
+    /// The total size in bytes of the blocks counted in `uploaded_blocks`.
     pub uploaded_bytes: u64,
 }
 
 impl OwnerRecord {
-    /// The bytes that the owner may add; `None` without a quota.
+    /// The owner's remaining quota in bytes; `None` if it has no quota.
     #[must_use]
     pub fn free_bytes(&self) -> Option<u64> {
         self.quota.map(|quota| quota.saturating_sub(self.usage.bytes()))
     }
 
-    /// The maximum number of pins of the owner; `None` without a quota. A pin without bytes takes space too.
+    /// The maximum number of pins that the owner may have; `None` without a quota. Pins are limited because even an
+    /// empty pin takes up catalog space.
     #[must_use]
     pub fn pins_max(&self) -> Option<u64> {
         self.quota.map(|quota| FREE_PINS + quota / QUOTA_PER_PIN)
@@ -62,7 +63,7 @@ impl OwnerRecord {
         [&keys.ledger(OWNERS), owner.as_str().as_bytes()].concat()
     }
 
-    /// Decodes a record, and the part of its key after the tag.
+    /// Decodes an owner's name and record. `key` is the record's key without its tag prefix.
     pub(crate) fn decode(key: &[u8], record: &[u8]) -> Result<(Owner, Self), DecodeRecordError> {
         Ok((Owner::new(String::from_utf8_lossy(key)).map_err(|_| DecodeRecordError::Pin)?, decode(record)?))
     }
@@ -75,7 +76,8 @@ impl OwnerUsage {
         self.pinned_bytes.saturating_add(self.uploaded_bytes)
     }
 
-    /// The owner that pays for a pin, and the pin's part of the usage.
+    /// Returns a pin's owner and the pin's contribution to that owner's usage; `None` if the pin has no owner or is
+    /// being released.
     pub(crate) fn of_pin(pin: &GradualPin) -> Option<(&Owner, Self)> {
         let owner = pin.owner.as_ref().filter(|_| pin.phase != PinPhase::Releasing)?;
         let shared_pins = u64::from(pin.name.as_str().starts_with(SHARED_PREFIX));
@@ -103,12 +105,13 @@ impl OwnerUsage {
 /// The maximum number of references that one owner may change.
 pub const GRANTS_MAX: usize = 64;
 
-/// The tag of these records in the ledger.
+/// The key tag of `OwnerRecord` records.
 pub(crate) const OWNERS: u8 = b'o';
 
-/// The start of the names of pins that peers may fetch.
+/// The name prefix that makes a pin public, so that IPFS peers may fetch its blocks.
 pub(crate) const SHARED_PREFIX: &str = "public/";
 
-/// Both numbers are part of the format.
+/// An owner with a quota may have this many pins, plus one per `QUOTA_PER_PIN` bytes of quota. Both numbers are part of
+/// the format.
 const FREE_PINS: u64 = 1_000;
 const QUOTA_PER_PIN: u64 = 1_024;

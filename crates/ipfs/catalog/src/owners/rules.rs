@@ -1,4 +1,4 @@
-//! Checks an owner's rights, and applies changes to them.
+//! Checks an owner's permissions, and applies changes to owner records.
 
 use blockraft_types::LogIndex;
 
@@ -15,8 +15,8 @@ use crate::storage::consistent_view::ReadRowError;
 use crate::storage::record::encode;
 
 impl PinRules<'_, '_> {
-    /// The rejection, if the current author may not issue this command. The pin rules ensure separately that a root
-    /// never selects another owner's pin.
+    /// Checks whether the issuing owner may run `command`, and returns the rejection if not. The pin rules separately
+    /// ensure that a lookup by root never selects another owner's pin.
     pub(crate) fn refusal(&self, command: &RequestCommand) -> Result<Option<DagOutcome>, ReadRowError> {
         let Some(owner) = self.gradual.owner() else { return Ok(None) };
         let Some(record) = self.gradual.owner_record(self.dag.view(), owner)? else {
@@ -43,7 +43,8 @@ impl PinRules<'_, '_> {
             {
                 Some(DagOutcome::NotAllowed)
             }
-            // A site must not serve content that its owner isn't charged for.
+            // Require the owner to have pinned the new target, so that a website can't serve content that doesn't count
+            // toward its owner's quota.
             RequestCommand::ChangeReference(change) => {
                 let Some(target) = &change.target else { return Ok(None) };
                 let root = PinRoot::any(PinRoot::for_cid(&target.0).vertex);
@@ -53,7 +54,7 @@ impl PinRules<'_, '_> {
         })
     }
 
-    /// Carries out a command of the entry at `index`.
+    /// Applies an `OwnerChange` from the log entry at `index`.
     pub(crate) fn change_owner(
         &mut self,
         index: LogIndex,

@@ -1,4 +1,4 @@
-//! Counts the usage of owners while entries are applied.
+//! Updates the owners' storage usage while log entries are applied.
 
 use std::collections::BTreeMap;
 
@@ -28,7 +28,7 @@ impl GradualPinOverlay {
         self.store.record(view, &OwnerRecord::key(self.store.keys, owner))
     }
 
-    /// The record of the owner whose quota limits the next step of a pin.
+    /// The record of the pin's owner, if that owner has a quota and the pin is still adding blocks.
     pub(crate) fn limiting_owner(
         &self,
         view: &dyn View,
@@ -38,7 +38,7 @@ impl GradualPinOverlay {
         Ok(self.owner_record(view, owner)?.filter(|record| record.quota.is_some()))
     }
 
-    /// By how much the usage of the pin's owner grows if a private step examines `dag_node` now.
+    /// The number of bytes by which the owner's usage grows if a pin in `HoldMode::Private` processes `dag_node` now.
     pub(crate) fn price(
         &self,
         dag: &DagRecordOverlay<'_>,
@@ -59,7 +59,8 @@ impl GradualPinOverlay {
         Ok(BlockQuotaCharges::unpaid(self.charges(view, name)?, owner, row.length))
     }
 
-    /// The bytes that the next private step may take, with `free_bytes` left in the quota. `None` if the pin must stop.
+    /// The maximum number of bytes that the next step of a pin in `HoldMode::Private` may add, given `free_bytes` of
+    /// remaining quota. `None` if the pin must stop.
     pub(crate) fn budget(
         &self,
         view: &dyn View,
@@ -74,7 +75,8 @@ impl GradualPinOverlay {
         ))
     }
 
-    /// See [`OwnerChange::Charge`](crate::OwnerChange::Charge) and [`Upload`](crate::OwnerChange::Upload).
+    /// Applies an [`OwnerChange::Charge`](crate::OwnerChange::Charge) or [`Upload`](crate::OwnerChange::Upload)
+    /// command.
     pub(crate) fn charge(
         &mut self,
         dag: &mut DagRecordOverlay<'_>,
@@ -103,7 +105,8 @@ impl GradualPinOverlay {
         }
         let mut count = self.charged_blocks(dag.view())?;
         for (name, (is_new, charges)) in changed {
-            // Otherwise a garbage collection before the put would remove the charge together with the old row.
+            // If the block already exists, reset its age. Otherwise garbage collection could remove it, and the new
+            // charge with it, before the put arrives.
             dag.renew(&name)?;
             let key = BlockQuotaCharges::key(self.store.keys, &name);
             let value = charges.encode();
@@ -127,7 +130,7 @@ impl GradualPinOverlay {
         Ok(DagOutcome::Done)
     }
 
-    /// See [`OwnerChange::Discard`](crate::OwnerChange::Discard).
+    /// Applies an [`OwnerChange::Discard`](crate::OwnerChange::Discard) command.
     pub(crate) fn discard(
         &mut self,
         dag: &mut DagRecordOverlay<'_>,
@@ -148,7 +151,7 @@ impl GradualPinOverlay {
         Ok(DagOutcome::Done)
     }
 
-    /// See [`Refund`](crate::RequestCommand::Refund).
+    /// Applies a [`Refund`](crate::RequestCommand::Refund) command.
     pub(crate) fn refund(
         &self,
         dag: &mut DagRecordOverlay<'_>,
@@ -228,7 +231,8 @@ impl GradualPinOverlay {
         sign: UsageChangeDirection,
         part: OwnerUsage,
     ) -> Result<(), ReadRowError> {
-        // An owner with any usage can't be removed. The recount reports a lost record.
+        // An owner with any usage can't be removed, so a missing record means corruption. Ignore it here: the recount
+        // check reports it.
         let Some(mut record) = self.owner_record(view, owner)? else { return Ok(()) };
         match sign {
             UsageChangeDirection::Plus => record.usage.add(part),

@@ -1,12 +1,12 @@
 //! Pending changes to gradual pins while entries are applied.
 //!
-//! Each step examines a bounded part of a pin's frontier, the DAG nodes that the pin has yet to hold or release. While
-//! a pin fills, every DAG node below the root is held, on the frontier, or reachable through a DAG node on the
-//! frontier. While a pin is released, every held DAG node is reachable from the frontier through held DAG nodes: the
-//! links of a held block can't vanish.
+//! A pin *holds* a DAG node when it protects the node's block from deletion. Each step examines a bounded part of a
+//! pin's frontier, the DAG nodes that the pin has yet to hold or release. While a pin is being added, every DAG node
+//! below the root is held, on the frontier, or reachable through a DAG node on the frontier. While a pin is released,
+//! every held DAG node is reachable from the frontier through held DAG nodes: the links of a held block can't vanish.
 //!
-//! The steps here record a *private hold* for each pin and DAG node. They serve direct pins, pins under a quota, and
-//! the commands of release 0.1.0. Other pins have [shared holds](crate::sharing).
+//! The steps here record a *private hold* for each pin and DAG node. Private holds are used for direct pins, pins under
+//! a quota, and the commands of release 0.1.0. Other pins have [shared holds](crate::sharing).
 
 use blockraft_types::{LogIndex, Position};
 
@@ -35,22 +35,24 @@ use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::{DecodeRecordError, LoadError, decode, encode};
 use blockraft_table::table::{Change, KeyRange};
 
-/// The records of gradual pins on top of a view of the table.
+/// Pending changes to gradual pins, layered over a read-only view of the catalog's table.
 pub(crate) struct GradualPinOverlay {
     keys: KeySpace,
     limits: PinStepLimits,
     pub(crate) store: PinStore,
-    /// The shared holds. They are counted in the totals of `store`, but aren't among its records.
+    /// The per-DAG-node records that recursive pins share. They are included in the record counts of `store`, but
+    /// cached here instead of in it.
     pub(crate) shares: RecordCache<DagNodeId, DagNodeHoldRecord>,
-    /// The pins that were opened, filled or released, once per change.
+    /// The pins that were created or advanced, or whose release began. A pin appears once per change.
     pub(super) changed: Vec<PinId>,
-    /// The author of the current command.
+    /// Who issued the current command, if the command says so.
     pub(crate) author: Option<CommandAuthor>,
-    /// The reference whose versions are brought up to date after the current command, with the command's author.
+    /// The reference whose retained versions must be updated after the current command, together with the command's
+    /// author.
     pub(crate) reviewed: Option<(Label, Option<CommandAuthor>)>,
-    /// The number of blocks with charges, once it was read.
+    /// The cached number of blocks with quota charges; `None` until first read.
     pub(crate) charged_blocks: Option<u64>,
-    /// Whether any block ever had an origin, once that was read.
+    /// Whether any `SoleUploaderRecord` was ever written; `None` until first read.
     pub(crate) has_origins: Option<bool>,
 }
 
@@ -71,7 +73,8 @@ impl GradualPinOverlay {
         }
     }
 
-    /// Prepares for a command. The table has a record of the totals from then on, whatever the command's outcome.
+    /// Loads or creates the `TotalsRecord` before a command is applied. That record is then written to the table,
+    /// whatever the command's outcome.
     pub(crate) fn begin(&mut self, dag: &DagRecordOverlay<'_>) -> Result<(), ReadRowError> {
         if self.store.totals.is_none() {
             let record = TotalsRecord::load(dag.view(), self.keys).map_err(|error| match error {
@@ -106,7 +109,7 @@ impl GradualPinOverlay {
         record.map(|record| GradualPin::decode(&record)).transpose().map_err(|source| ReadRowError::Pin { source })
     }
 
-    /// The expiry that the current command asks for.
+    /// The pin expiry time that the current command requests, if any.
     pub(crate) fn asked_expiry(&self) -> Option<u64> {
         self.author.as_ref()?.expires
     }
@@ -120,7 +123,8 @@ impl GradualPinOverlay {
         self.author.as_ref()?.owner.as_ref()
     }
 
-    /// As [`pin`](Self::pin), but an owner finds only its own pins.
+    /// Looks up a pin like [`pin`](Self::pin), but if an owner issued the current command, finds only that owner's
+    /// pins.
     pub(crate) fn visible_pin(
         &self,
         dag: &DagRecordOverlay<'_>,
@@ -129,7 +133,8 @@ impl GradualPinOverlay {
         Ok(self.pin(dag, id)?.filter(|pin| self.owner().is_none() || self.owner() == pin.owner.as_ref()))
     }
 
-    /// The pins with this owner, mode and name whose root matches, the pin without a recorded CID version first.
+    /// Finds the pins with this owner, mode and name whose root matches `root`. A pin without a recorded CID version
+    /// comes first.
     pub(crate) fn named(
         &self,
         dag: &DagRecordOverlay<'_>,
@@ -147,8 +152,8 @@ impl GradualPinOverlay {
         Ok(pins)
     }
 
-    /// The current owner's first `limit` pins with this mode whose root matches, and that pass a test. MFS pins are
-    /// never included.
+    /// Finds up to `limit` pins of the current command's owner that have this mode, match `root`, and satisfy `passes`.
+    /// MFS pins are never included.
     pub(crate) fn search(
         &self,
         dag: &DagRecordOverlay<'_>,
@@ -161,7 +166,7 @@ impl GradualPinOverlay {
         self.search_below(dag, prefix, root, limit, passes)
     }
 
-    /// As [`search`](Self::search), among the keys by root that begin with `first`.
+    /// Like [`search`](Self::search), but scans the keys of the by-root index that have the prefix `first`.
     pub(crate) fn search_below(
         &self,
         dag: &DagRecordOverlay<'_>,
@@ -193,7 +198,7 @@ impl GradualPinOverlay {
         }
     }
 
-    /// The pins that the entries opened, filled or released.
+    /// Takes the list of pins that the applied entries created, advanced or began to release.
     pub(crate) fn take_changed(&mut self) -> Vec<PinId> {
         core::mem::take(&mut self.changed)
     }
@@ -208,7 +213,7 @@ impl GradualPinOverlay {
         self.store.records.finish().chain(shares).chain(totals)
     }
 
-    /// Opens a pin unless the pin exists.
+    /// Creates a gradual pin, unless one with the same owner, root, mode and name exists.
     pub(crate) fn open(
         &mut self,
         dag: &mut DagRecordOverlay<'_>,
@@ -220,7 +225,8 @@ impl GradualPinOverlay {
             self.note_request(dag, found, id, &pin.notes)?;
             return Ok(DagOutcome::PinExists { pin: found });
         }
-        // Only private holds give exact counts at each step.
+        // Enforcing the owner's quota needs the pin's exact size after every step, which only `HoldMode::Private`
+        // provides.
         if self.limiting_owner(dag.view(), &pin)?.is_some() {
             pin.holding = HoldMode::Private;
         }
@@ -257,7 +263,8 @@ impl GradualPinOverlay {
         pin.stopped_at = None;
         self.store.take(RecordKind::Roots, self.keys.root_of(&pin));
         let root = pin.root;
-        // Otherwise the root is on the frontier already, or the next step begins with the root's shared hold.
+        // Queue the root as the starting point of the release. That isn't needed if the root was never reached, since
+        // it is still queued, or if the pin uses shared records, since its next step starts at the root.
         if pin.holding == HoldMode::Private && self.store.holds(dag.view(), id, &root)? {
             self.store.want(id, &mut pin.frontier, PinFrontierPart::Ahead, &root);
         }
@@ -296,7 +303,7 @@ impl GradualPinOverlay {
         Ok(DagOutcome::ReferenceMoved)
     }
 
-    /// The complete pin that keeps `root` for MFS.
+    /// Finds the complete MFS pin of `root`.
     pub(crate) fn mfs_pin(
         &self,
         dag: &DagRecordOverlay<'_>,
@@ -308,12 +315,13 @@ impl GradualPinOverlay {
         Ok(pins.into_iter().find(|(_, pin)| keeps(pin)).map(|(id, _)| id))
     }
 
-    /// Whether the log has a request command. Earlier entries are replayed under the rules of their time.
+    /// Whether any `RequestCommand` has been applied yet. Entries before the first one must be replayed under the older
+    /// rules.
     fn has_requests(&self) -> bool {
         self.store.totals.as_ref().is_some_and(|totals| totals.version >= ClusterVersion::Requests)
     }
 
-    /// Moves a reference if the pin is complete. The caller knows that the import is open.
+    /// Moves a reference, provided that `pin` is complete. The caller must have checked that the import is open.
     pub(crate) fn publish(
         &mut self,
         dag: &DagRecordOverlay<'_>,
@@ -335,7 +343,7 @@ impl GradualPinOverlay {
         })
     }
 
-    /// Does the next step of a pin.
+    /// Runs the next step of a gradual pin, which protects or releases a limited number of blocks.
     pub(crate) fn advance(&mut self, dag: &mut DagRecordOverlay<'_>, id: &PinId) -> Result<DagOutcome, ReadRowError> {
         let Some(mut pin) = self.pin(dag, id)? else { return Ok(DagOutcome::PinAbsent) };
         if pin.phase == PinPhase::Complete {
@@ -350,7 +358,8 @@ impl GradualPinOverlay {
         if pin.holding == HoldMode::Private {
             self.private_step(dag, id, &mut pin, owner.and_then(|owner| owner.free_bytes()))?;
         } else if owner.is_some_and(|owner| owner.exceeds_quota()) {
-            // The pin was opened before the quota was set, so its steps can't compute their cost against the quota.
+            // The pin was created before the quota was set, so it can't compute the cost of each block. Stop it at its
+            // root while the owner is over quota.
             pin.stopped_at = Some(pin.root.multihash.into());
         } else {
             SharedHoldPinStep::new(&mut self.store, &mut self.shares, dag, *id, &mut pin, self.limits).take()?;
@@ -379,7 +388,7 @@ impl GradualPinOverlay {
         Ok(outcome)
     }
 
-    /// Does the next step of the conversion from private to shared holds, if the pin needs one.
+    /// Runs the next step of converting a pin from `HoldMode::Private` to `HoldMode::Shared`, if the pin needs it.
     pub(crate) fn convert(&mut self, dag: &mut DagRecordOverlay<'_>, id: &PinId) -> Result<DagOutcome, ReadRowError> {
         let Some(mut pin) = self.pin(dag, id)? else { return Ok(DagOutcome::PinAbsent) };
         if pin.needs_converting() {
@@ -395,7 +404,7 @@ impl GradualPinOverlay {
         Ok(if pin.needs_converting() { DagOutcome::PinGoesOn { wanted: 0 } } else { completeness(&pin) })
     }
 
-    /// Replaces the counts of a pin that needs measuring.
+    /// Replaces a complete pin's approximate size with the exact `size`. Does nothing if the size is already exact.
     pub(crate) fn set_size(
         &mut self,
         dag: &DagRecordOverlay<'_>,
@@ -413,7 +422,8 @@ impl GradualPinOverlay {
         Ok(completeness(&pin))
     }
 
-    /// Does one step of a pin with private holds. Stops before a block whose cost exceeds the rest of `free_bytes`.
+    /// Runs one step of a pin in `HoldMode::Private`. Stops before a block that doesn't fit in what remains of
+    /// `free_bytes`, the owner's free quota.
     fn private_step(
         &mut self,
         dag: &mut DagRecordOverlay<'_>,
@@ -450,7 +460,8 @@ impl GradualPinOverlay {
         Ok(())
     }
 
-    /// Holds a wanted DAG node if its block and links are present. Returns the number of links.
+    /// Protects a DAG node from the pin's work queue and queues its children, if its block and links are present.
+    /// Returns the number of links.
     fn try_hold(
         &mut self,
         dag: &mut DagRecordOverlay<'_>,
@@ -472,7 +483,8 @@ impl GradualPinOverlay {
         };
         self.store.remove_from_frontier(id, &mut pin.frontier, part, dag_node);
         pin.frontier.missed = 0;
-        // A look-up is cheaper than a scan, and most blocks have no holder yet.
+        // Count the block unless this pin already protects it under another codec. Check the pin count first: it is
+        // usually 0, which avoids the costlier scan.
         if !dag.has_holder(&dag_node.multihash)? || !self.store.holds_block(dag.view(), id, &dag_node.multihash)? {
             let length = dag.hold(dag_node.multihash)?;
             pin.blocks += 1;
@@ -492,8 +504,8 @@ impl GradualPinOverlay {
         Ok(links.as_slice().len())
     }
 
-    /// Releases a DAG node. Held DAG nodes below join the frontier in the same step, while the links are still present.
-    /// Returns the number of links.
+    /// Releases a DAG node, and queues its pinned children for release in the same step, because its links may be
+    /// deleted afterwards. Returns the number of links.
     fn give_back(
         &mut self,
         dag: &mut DagRecordOverlay<'_>,

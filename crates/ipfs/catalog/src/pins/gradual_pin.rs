@@ -16,9 +16,10 @@ use crate::references::mfs::MFS_PIN;
 use crate::references::settings_records::DENYLIST_PIN;
 use crate::storage::record::{DecodeRecordError, decode, decode_as, encode, encode_as};
 
-/// A pin that acquires holds on its blocks step by step.
+/// A pin that protects the blocks of a DAG incrementally, in many log commands of limited cost.
 ///
-/// The counts omit subgraphs that other pins held before, until the pin is [measured](Self::needs_measuring).
+/// Its size fields omit subgraphs that other pins already protected, until the pin is
+/// [measured](Self::needs_measuring).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct GradualPin {
@@ -30,17 +31,18 @@ pub struct GradualPin {
     pub name: Label,
     /// Metadata, chosen by the user.
     pub notes: Notes,
-    /// The entry that opened the pin.
+    /// The position of the log entry that created the pin.
     pub opened: Position,
-    /// The phase of the pin.
+    /// Whether the pin is being added, is complete, or is being released.
     pub phase: PinPhase,
-    /// The number of held DAG nodes.
+    /// The number of DAG nodes that the pin protects so far.
     pub vertices: u64,
-    /// The number of held blocks: two DAG nodes may share a block.
+    /// The number of blocks that the pin protects so far. Can be lower than `vertices`, because one block can be a DAG
+    /// node under several codecs.
     pub blocks: u64,
-    /// The total length of the held blocks in bytes.
+    /// The total size in bytes of the blocks that the pin protects so far.
     pub bytes: u64,
-    /// The DAG nodes on the frontier.
+    /// The state of the pin's work queue: the DAG nodes that it has yet to protect or release.
     pub frontier: PinFrontier,
     /// The owner.
     #[serde(skip)]
@@ -48,7 +50,7 @@ pub struct GradualPin {
     /// The time of the first request, in milliseconds since 1970, if the request had an [author](crate::CommandAuthor).
     #[serde(skip)]
     pub created: Option<u64>,
-    /// The time from which the pin may be released, in milliseconds since 1970.
+    /// The pin's expiry time in milliseconds since 1970; `None` if it never expires.
     #[serde(skip)]
     pub expires: Option<u64>,
     /// The block that didn't fit into the owner's quota in the last step.
@@ -62,17 +64,18 @@ pub struct GradualPin {
     pub(crate) claims: PinReplacementClaims,
 }
 
-/// How a pin holds its blocks. The order of the variants is part of the format.
+/// How a pin records which DAG nodes it protects. Each such record is called a hold. The order of the variants is part
+/// of the format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum HoldMode {
-    /// The pin has a record at each DAG node.
+    /// The pin has its own record for each DAG node that it protects.
     #[default]
     Private,
-    /// Steps replace the private holds by shared holds.
+    /// The pin's own records are being replaced, step by step, with records shared between pins.
     Converting,
-    /// The pin has [shared holds](crate::sharing), and exact counts.
+    /// The pin uses [shared holds](crate::sharing), and its recorded size is exact.
     Shared,
-    /// The pin has shared holds, and its counts may omit or repeat blocks.
+    /// The pin uses records shared between pins, and its recorded size may omit blocks or count them twice.
     Unmeasured,
 }
 
@@ -89,7 +92,7 @@ pub struct PinSize {
 }
 
 impl PinSize {
-    /// A size from its parts.
+    /// Creates a size from the numbers of DAG nodes, blocks and bytes.
     #[must_use]
     pub const fn new(dag_nodes: u64, blocks: u64, bytes: u64) -> Self {
         Self { vertices: dag_nodes, blocks, bytes }
@@ -100,7 +103,7 @@ impl PinSize {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PinAttributes {
     pub(crate) version: Option<CidVersion>,
-    /// Whether the pin stays after a failed request.
+    /// Whether the pin waits for missing blocks instead of being removed when its request fails.
     pub(crate) waits: bool,
     /// The root whose unnamed direct pin is removed when this pin is complete.
     pub(crate) replaces_direct: Option<PinRoot>,
@@ -109,28 +112,31 @@ pub(crate) struct PinAttributes {
 /// The phase of a gradual pin's life.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum PinPhase {
-    /// The pin is acquiring holds on its blocks.
+    /// The pin is traversing its DAG and protecting the blocks that it finds.
     Filling,
-    /// The pin holds all its blocks.
+    /// The pin protects all its blocks.
     Complete,
     /// The pin is releasing its blocks.
     Releasing,
 }
 
-/// The DAG nodes that a pin has discovered, and has yet to hold or release.
+/// The state of a pin's work queue, or *frontier*: the DAG nodes that the pin has discovered but has yet to protect or
+/// release.
 ///
-/// The frontier has two parts. Steps examine the `ahead` part before the `lacking` part, so that missing blocks don't
-/// slow down the rest.
+/// Steps process the unexamined DAG nodes (`ahead`) before retrying those with missing data (`lacking`), so that
+/// missing blocks don't slow down the rest.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct PinFrontier {
     /// The number of DAG nodes that no step has examined yet.
     pub ahead: u64,
-    /// The number of DAG nodes without a block or without links when a step examined them.
+    /// The number of DAG nodes whose block or links were missing when a step examined them.
     pub lacking: u64,
-    /// The number of lacking DAG nodes that the last steps examined in a row without success.
+    /// The number of consecutive DAG nodes whose block or links were still missing when the most recent steps examined
+    /// them.
     pub(crate) missed: u64,
-    /// The last DAG node that a step examined in each part: the next step continues after it.
+    /// The last DAG node that a step examined in the `ahead` queue; the next step continues after it. The other
+    /// `after_*` fields do the same for their queues.
     pub(crate) after_ahead: Option<DagNodeId>,
     pub(crate) after_lacking: Option<DagNodeId>,
     #[serde(skip)]
@@ -139,18 +145,18 @@ pub struct PinFrontier {
     after_visited: Option<DagNodeId>,
 }
 
-/// The parts of a frontier.
+/// The queues that make up a pin's `PinFrontier`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PinFrontierPart {
     Ahead,
     Lacking,
-    /// Held DAG nodes whose links a pin with shared holds has followed, and that aren't marked as having their whole
-    /// subgraph held yet.
+    /// DAG nodes whose links the pin has followed, and that have yet to be marked `DagNodeHoldState::Whole`. Used only
+    /// by pins with shared holds.
     Visited,
 }
 
 impl GradualPin {
-    /// A pin that holds no block yet.
+    /// Creates a pin that protects no blocks yet.
     pub(crate) fn new(root: PinRoot, mode: PinMode, name: Label, notes: Notes, opened: Position) -> Self {
         let phase = PinPhase::Filling;
         let frontier = PinFrontier::default();
@@ -220,23 +226,26 @@ impl GradualPin {
         decode_as(ATTRIBUTES_VERSION, record).map(|(pin, terms): (Self, PinAttributes)| Self { terms, ..pin })
     }
 
-    /// The number of known DAG nodes that the pin does not hold yet, or has yet to release.
+    /// The number of discovered DAG nodes that the pin has yet to protect or release.
     #[must_use]
     pub const fn wanted(&self) -> u64 {
-        // A complete pin uses its frontier only for the conversion to shared holds.
+        // A complete pin may still have queued DAG nodes, but only for its conversion to `HoldMode::Shared`, so they
+        // don't count.
         if matches!(self.phase, PinPhase::Complete) { 0 } else { self.frontier.wanted() }
     }
 
-    /// Whether the pin is complete, and waits for [`SetPinSize`](crate::RequestCommand::SetPinSize) to correct its counts.
+    /// Whether the pin is complete, and waits for [`SetPinSize`](crate::RequestCommand::SetPinSize) to correct its
+    /// approximate size.
     #[must_use]
     pub fn needs_measuring(&self) -> bool {
         self.phase == PinPhase::Complete && self.holding == HoldMode::Unmeasured && !self.is_mfs_pin()
     }
 
-    /// Whether the pin stays while blocks are missing. Otherwise the pin is removed when its request fails.
+    /// Whether the pin waits for missing blocks. Otherwise the pin is removed when its request fails.
     #[must_use]
     pub fn waits_for_blocks(&self) -> bool {
-        // `OpenPin` records no attributes, and its pins wait for missing blocks.
+        // Pins created by `OpenPin` always wait, but have no `waits` flag, so recognize them by their lack of
+        // attributes.
         self.terms.waits
             || (self.terms.version.is_none() && self.holding == HoldMode::Private && self.created.is_none())
     }
@@ -254,17 +263,18 @@ impl GradualPin {
         self.name.as_str() == MFS_PIN
     }
 
-    /// Whether the pin holds the cluster's own data. Listings, sharing and removals by root skip such a pin.
+    /// Whether the pin protects the cluster's own data (MFS or a denylist). Such a pin isn't listed, isn't public, and
+    /// isn't removed by an unpin of its root.
     #[must_use]
     pub fn is_internal(&self) -> bool {
         self.is_mfs_pin() || (self.owner.is_none() && self.name.as_str() == DENYLIST_PIN)
     }
 
-    /// Whether the pin is complete, and shares its DAG with other pins only after steps of
-    /// [`ConvertPin`](crate::RequestCommand::ConvertPin).
+    /// Whether the pin is complete, but needs [`ConvertPin`](crate::RequestCommand::ConvertPin) steps before other pins
+    /// can share its DAG.
     #[must_use]
     pub fn needs_converting(&self) -> bool {
-        // A single DAG node has no subgraph to share.
+        // A pin of a single DAG node isn't converted, because it has no subgraph to share.
         self.phase == PinPhase::Complete
             && self.vertices > 1
             && matches!(self.holding, HoldMode::Private | HoldMode::Converting)
@@ -292,8 +302,8 @@ impl PinFrontier {
         }
     }
 
-    /// Returns the frontier part that the step examines, and begins a new round over the lacking DAG nodes if one is
-    /// due.
+    /// Returns the queue that this step processes. If only DAG nodes with missing data remain and all have been
+    /// retried, starts another pass over them.
     pub(crate) const fn begin_step(&mut self) -> PinFrontierPart {
         if self.ahead == 0 && self.is_round_over() {
             self.missed = 0;
@@ -301,7 +311,7 @@ impl PinFrontier {
         self.next_part()
     }
 
-    /// The frontier part that the next step examines.
+    /// The queue that the next step processes.
     pub(crate) const fn next_part(&self) -> PinFrontierPart {
         if self.ahead > 0 { PinFrontierPart::Ahead } else { PinFrontierPart::Lacking }
     }
@@ -314,7 +324,7 @@ impl PinFrontier {
         }
     }
 
-    /// Records that a step has examined `dag_node`.
+    /// Moves the cursor of the queue `part` to `dag_node`, so that the next step continues after it.
     pub(crate) const fn pass(&mut self, part: PinFrontierPart, dag_node: DagNodeId) {
         match part {
             PinFrontierPart::Ahead => self.after_ahead = Some(dag_node),
@@ -331,7 +341,7 @@ impl PinFrontier {
         }
     }
 
-    /// Whether the last steps examined all lacking DAG nodes without success.
+    /// Whether every DAG node with missing data has been retried without success since the pin last made progress.
     pub(crate) const fn is_round_over(&self) -> bool {
         self.lacking <= self.missed
     }
@@ -343,5 +353,5 @@ const ATTRIBUTES_VERSION: u8 = 2;
 const SHARED_VERSION: u8 = 3;
 /// The record version for a pin with [`PinReplacementClaims`].
 const CLAIMS_VERSION: u8 = 4;
-/// The record version for a pin with an owner, a time or an expiry.
+/// The record version for a pin with an owner, a creation time or an expiry.
 const AUTHOR_VERSION: u8 = 5;

@@ -1,4 +1,4 @@
-//! Short texts that users choose.
+//! Short strings, such as the names of pins and references.
 
 use core::fmt;
 
@@ -10,7 +10,7 @@ use thiserror::Error;
 #[serde(into = "String", try_from = "String")]
 pub struct Label(String);
 
-/// The text is longer than a label may be.
+/// The error for a string that is too long for a `Label`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("a name or metadata text of {bytes} bytes exceeds the limit of {LABEL_BYTES_MAX} bytes")]
 pub struct LabelTooLong {
@@ -19,7 +19,7 @@ pub struct LabelTooLong {
 }
 
 impl Label {
-    /// Checks the length of a text.
+    /// Creates a label after checking the length of `text`.
     ///
     /// # Errors
     /// The text has more than [`LABEL_BYTES_MAX`] bytes.

@@ -14,13 +14,14 @@ use crate::pins::pin_id::PinId;
 #[serde(into = "BTreeMap<Label, Label>", try_from = "BTreeMap<Label, Label>")]
 pub struct Notes(BTreeMap<Label, Label>);
 
-/// More notes than a pin may have, or longer notes.
+/// The error for pin metadata with too many entries or too many bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("a pin may have at most {NOTES_MAX} metadata entries, with {NOTES_BYTES_MAX} bytes in total")]
 pub struct TooManyNotes;
 
 impl Notes {
-    /// Checks the number and the length of the notes. The [`PIN_REQUEST_NOTE`] doesn't count.
+    /// Creates pin metadata after checking the number and total size of its entries. The [`PIN_REQUEST_NOTE`] is exempt
+    /// from the limits.
     ///
     /// # Errors
     /// More than [`NOTES_MAX`] notes, or more than [`NOTES_BYTES_MAX`] bytes.
@@ -32,26 +33,26 @@ impl Notes {
         }
     }
 
-    /// The user's notes of `meta`, with the [`PIN_REQUEST_NOTE`] of these notes.
+    /// Returns the user-defined entries of `meta`, plus the [`PIN_REQUEST_NOTE`] entry of `self`.
     pub(crate) fn with_meta(&self, meta: &Self) -> Self {
         let request_note = self.0.iter().filter(|(key, _)| key.as_str() == PIN_REQUEST_NOTE);
         let meta = meta.0.iter().filter(|(key, _)| key.as_str() != PIN_REQUEST_NOTE);
         Self(meta.chain(request_note).map(|(key, value)| (key.clone(), value.clone())).collect())
     }
 
-    /// Whether each note of `others` is among these notes.
+    /// Whether `self` contains every key-value pair of `others`.
     #[must_use]
     pub fn includes(&self, others: &Self) -> bool {
         others.0.iter().all(|(key, value)| self.0.get(key) == Some(value))
     }
 
-    /// The pin that the [`PIN_REQUEST_NOTE`] names as replaced.
+    /// The id of the pin that this pin replaces, as recorded in the [`PIN_REQUEST_NOTE`].
     #[must_use]
     pub fn replaced_pin(&self) -> Option<PinId> {
         self.pin_in_word(2)
     }
 
-    /// The pin from which this pin has inherited the right to replace `old`.
+    /// If this pin continues a replacement of `old` that another pin began, returns the id of that other pin.
     pub(crate) fn first_claimant(&self, old: PinId) -> Option<PinId> {
         self.pin_in_word(3).filter(|_| self.replaced_pin() == Some(old))
     }
@@ -70,7 +71,7 @@ impl Notes {
         parse_id(self.request_note_word(word)?)
     }
 
-    /// All notes.
+    /// All metadata entries.
     #[must_use]
     pub const fn as_map(&self) -> &BTreeMap<Label, Label> {
         &self.0
@@ -96,19 +97,19 @@ fn fit<'a>(notes: impl Iterator<Item = (&'a Label, &'a Label)> + Clone) -> bool 
     notes.count() <= NOTES_MAX && bytes <= NOTES_BYTES_MAX
 }
 
-/// Parses a pin id as it is displayed. Public only for the node.
+/// Parses a pin id from its `Display` form. Public only for use by the node crates.
 #[must_use]
 pub fn parse_id(text: &str) -> Option<PinId> {
     let (opened, number) = text.split_once('.')?;
     Some(PinId { opened: LogIndex(opened.parse().ok()?), number: number.parse().ok()? })
 }
 
-/// The key of the note that describes a pin request. Its value lists the time in milliseconds, the CID, and the id of a
+/// The metadata key that describes a pin request. Its value lists the time in milliseconds, the CID, and the id of a
 /// replaced pin if any. If the request only continues a replacement that another pin began, the id of that pin follows.
 pub const PIN_REQUEST_NOTE: &str = "blockraft.order";
 
-/// The maximum number of notes of a pin, apart from the [`PIN_REQUEST_NOTE`].
+/// The maximum number of metadata entries of a pin, not counting the [`PIN_REQUEST_NOTE`].
 pub const NOTES_MAX: usize = 8;
 
-/// The maximum number of bytes of these notes.
+/// The maximum total size in bytes of a pin's metadata keys and values, not counting the `PIN_REQUEST_NOTE`.
 pub const NOTES_BYTES_MAX: usize = 1_024;

@@ -1,8 +1,8 @@
-//! Pins: a pin keeps blocks until the pin is removed.
+//! Pin modes, and the limits on the work that one pin command may do.
 
 use serde::{Deserialize, Serialize};
 
-/// How much a pin covers.
+/// Whether a pin protects only its root block or the entire DAG.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum PinMode {
     /// The root's block alone.
@@ -11,7 +11,7 @@ pub enum PinMode {
     Recursive,
 }
 
-/// The limits for the DAG below a recursive pin.
+/// The maximum size of a DAG that one command can pin recursively (an immediate pin).
 ///
 /// All replicas must have the same limits from the first entry on, since the result of commands depends on them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,11 +34,12 @@ impl PinLimits {
 pub struct PinStepLimits {
     /// The maximum number of DAG nodes that a step examines.
     pub dag_nodes_max: usize,
-    /// A step examines no further DAG node after this number of links.
+    /// A step ends once it has processed at least this many links. It always finishes the current DAG node.
     pub links_max: usize,
 }
 
 impl PinStepLimits {
-    /// The limits that all releases use: 1,024 DAG nodes, and 10,000 links before the last DAG node.
+    /// The limits that all releases use: a step ends after 1,024 DAG nodes, or after the DAG node with which it reaches
+    /// 10,000 links.
     pub const FORMAT: Self = Self { dag_nodes_max: 1_024, links_max: 10_000 };
 }

@@ -1,4 +1,4 @@
-//! Which gradual pins changed last, for readers that follow the progress of pins.
+//! Tracks which gradual pins changed recently, for readers that poll the progress of pins.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -7,17 +7,18 @@ use crate::pins::pin_id::PinId;
 /// The gradual pins that were opened, advanced or began their release since an earlier poll.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ChangedPins {
-    /// The pins; `None` if there were [too many](CHANGES_MAX) changes, or a snapshot replaced the state.
+    /// The ids of the changed pins; `None` if they are unknown because there were [too many](CHANGES_MAX) changes, or a
+    /// snapshot replaced the state.
     pub pins: Option<BTreeSet<PinId>>,
     /// The cursor to pass to the next poll.
     pub seen: u64,
 }
 
-/// The most recent changes, in log order.
+/// The ids of the most recently changed gradual pins, in log order.
 #[derive(Debug, Default)]
 pub(crate) struct PinChanges {
     last: VecDeque<PinId>,
-    /// The number of changes since the start.
+    /// The total number of pin changes since the catalog was opened.
     count: u64,
 }
 
@@ -34,7 +35,7 @@ impl PinChanges {
         self.count += 1;
     }
 
-    /// The changes after `seen`; none on the first poll.
+    /// Returns the pins that changed after the cursor `seen`. The first poll, without a cursor, returns none.
     pub(crate) fn since(&self, seen: Option<u64>) -> ChangedPins {
         let new = seen.map_or(0, |seen| self.count.saturating_sub(seen));
         let new = usize::try_from(new).unwrap_or(usize::MAX);
@@ -43,5 +44,5 @@ impl PinChanges {
     }
 }
 
-/// The number of changes that are remembered.
+/// The maximum number of recent pin changes kept in memory.
 pub(crate) const CHANGES_MAX: usize = 4_096;

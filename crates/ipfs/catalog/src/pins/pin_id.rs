@@ -6,21 +6,21 @@ use blockraft_blocks::Multihash;
 use blockraft_types::LogIndex;
 use serde::{Deserialize, Serialize};
 
-/// A gradual pin, identified by the command that opened it.
+/// The id of a gradual pin: the log position of the command that created it.
 ///
-/// The log never repeats an id.
+/// Ids are never reused.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct PinId {
-    /// The entry with the opening command.
+    /// The index of the log entry whose command created the pin.
     pub opened: LogIndex,
     /// The position of the command in the entry, counted from 0.
     pub number: u32,
 }
 
 impl PinId {
-    /// A pin's timestamp in nanoseconds since 1970, derived from its time in `milliseconds`. The id supplies the last
-    /// digits, so that two pins seldom have the same timestamp. Pins without a time begin in 1970, with a millisecond
-    /// per log entry.
+    /// Derives a pin's timestamp in nanoseconds since 1970 from its creation time in `milliseconds`. The id supplies
+    /// the sub-millisecond digits, so that two pins seldom have the same timestamp. A pin without a creation time uses
+    /// its log index as the milliseconds.
     #[must_use]
     pub fn moment(self, milliseconds: Option<u64>) -> u64 {
         let entry = self.opened.0;
@@ -33,9 +33,10 @@ impl PinId {
 /// A position in the listing of all pins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum PinCursor {
-    /// After this gradual pin.
+    /// The listing continues after this gradual pin.
     Gradual(PinId),
-    /// After all gradual pins, and after the immediate pins of this root.
+    /// The listing has passed all gradual pins, and continues after the immediate pins of this root, or with the first
+    /// immediate pin for `None`.
     Immediate(Option<Multihash>),
 }
 

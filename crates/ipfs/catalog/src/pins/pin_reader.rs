@@ -1,4 +1,4 @@
-//! Reading pins: listings, the holders of a block, and the missing parts of a gradual pin.
+//! Reads pins: listings, the pins that protect a block, and the blocks and links that a gradual pin is missing.
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_blocks::{Codec, Multihash};
@@ -51,20 +51,21 @@ impl ListedPin {
     }
 }
 
-/// A gradual pin that holds a block, and the codec under which the pin met the block.
+/// A gradual pin that protects a block, and the codec under which the block appears in the pin's DAG.
 pub type PinHold = (PinId, Codec);
 
-/// A page of a listing: `next` is the `after` for the next page, and `None` at the end.
+/// One page of a listing, with items of type `I` and a cursor of type `A`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PinPage<I, A> {
     /// The items.
     pub items: Vec<I>,
-    /// The `after` for the next page; `None` at the end of the listing. A page may be short, or empty, before the end.
+    /// The cursor to pass as `after` to get the next page; `None` on the last page. Earlier pages may be short, or even
+    /// empty.
     pub next: Option<A>,
 }
 
 impl<T: Table> CatalogReader<T> {
-    /// The version of the commands and rules in use.
+    /// The current cluster version, which selects the commands and rules in use.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -136,7 +137,8 @@ impl<T: Table> CatalogReader<T> {
 
     /// Lists all pins: gradual pins in the order of their ids, then immediate pins in the order of their roots.
     ///
-    /// `limit` is clamped to 1 to [`LIST_LIMIT_MAX`]. It counts gradual pins, or blocks with links or immediate pins.
+    /// `limit` is clamped to 1 to [`LIST_LIMIT_MAX`]. It limits the records read for the page: gradual pins at first,
+    /// then the `BlockRefs` records that contain the immediate pins.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -151,8 +153,8 @@ impl<T: Table> CatalogReader<T> {
         Ok(ValueAtLogPosition { position, value: pins_in(view.as_ref(), keys, after, limit)? })
     }
 
-    /// Lists the gradual pins whose root is a block, from the first pin after `after`, without pins that are being
-    /// released. The [`BlockRefs` record](Self::block_refs) of the block names its immediate pins.
+    /// Lists the gradual pins whose root is the block `root`, starting after `after` and skipping pins that are being
+    /// released. The [`BlockRefs` record](Self::block_refs) of the block lists its immediate pins.
     ///
     /// `limit` is clamped to 1 to [`LIST_LIMIT_MAX`].
     ///
@@ -201,10 +203,10 @@ impl<T: Table> CatalogReader<T> {
         Ok(ValueAtLogPosition { position, value: pairs.into_iter().map(pin).collect::<Result<_, _>>()? })
     }
 
-    /// Lists the gradual pins that hold a block, and the codecs under which they met the block.
+    /// Lists the gradual pins that protect a block, each with the codec under which the block appears in its DAG.
     ///
-    /// `limit` is clamped to 1 to [`LIST_LIMIT_MAX`]. The cost grows with the held ancestors of the block, at
-    /// most. [`BlockRefs::holders`] counts the immediate pins too.
+    /// `limit` is clamped to 1 to [`LIST_LIMIT_MAX`]. In the worst case, the cost is proportional to the number of the
+    /// block's pinned ancestors. [`BlockRefs::holders`] counts the immediate pins too.
     ///
     /// [`BlockRefs::holders`]: crate::BlockRefs::holders
     ///
@@ -222,10 +224,10 @@ impl<T: Table> CatalogReader<T> {
         Ok(ValueAtLogPosition { position, value: holders_in(view.as_ref(), keys, multihash, after, limit)?.0 })
     }
 
-    /// Lists the missing parts that keep a gradual pin from completing, in the order of the DAG nodes.
+    /// Lists the missing blocks and links that keep a gradual pin from completing, sorted by DAG node id.
     ///
-    /// The call reads `limit` DAG nodes that were lacking when a step examined them, clamped to 1 to
-    /// [`LIST_LIMIT_MAX`], and omits those whose missing part has arrived.
+    /// The call reads `limit` DAG nodes that had missing data when a step examined them, clamped to 1 to
+    /// [`LIST_LIMIT_MAX`], and omits those whose data has arrived since.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -253,8 +255,8 @@ impl<T: Table> CatalogReader<T> {
         Ok(ValueAtLogPosition { position, value: PinPage { items, next } })
     }
 
-    /// The missing parts of the lacking DAG nodes that the next step of a gradual pin examines. Empty while the next
-    /// step examines other DAG nodes.
+    /// Lists the missing blocks and links that the next step of a gradual pin will look for again. Empty while the pin
+    /// still has unexamined DAG nodes, which come first.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -283,7 +285,7 @@ impl<T: Table> CatalogReader<T> {
     }
 }
 
-/// A page of [`CatalogReader::pins`].
+/// Reads one page of [`CatalogReader::pins`] from `view`.
 pub(crate) fn pins_in(
     view: &dyn View,
     keys: KeySpace,
@@ -307,8 +309,8 @@ pub(crate) fn pins_in(
     Ok(PinPage { items, next })
 }
 
-/// A page of the pins that hold a block. If the page has all pins, the returned number is how much they contribute to
-/// `BlockRefs::holders`.
+/// Reads one page of the gradual pins that protect a block. Also returns how much they contribute to
+/// `BlockRefs::holders`, which is valid only if all pins fit on the page.
 pub(crate) fn holders_in(
     view: &dyn View,
     keys: KeySpace,
@@ -330,14 +332,15 @@ pub(crate) fn holders_in(
         items.extend(pins.into_iter().map(|id| (id, dag_node.codec)).filter(|hold| after < Some(*hold)));
     }
     items.sort();
-    // A pin may have both kinds of holds during its conversion.
+    // A pin that is being converted can appear twice: once for its private record and once for the shared one.
     items.dedup();
     items.truncate(limit);
     let next = items.last().copied().filter(|_| items.len() == limit);
     Ok((PinPage { items, next }, counted))
 }
 
-/// The DAG nodes without a block or without links. This runs between a pin's steps, so it must not decode any links.
+/// Returns those of `dag_nodes` whose block or links are missing. This runs between a pin's steps, so it must stay
+/// cheap and not decode link lists.
 fn missing_of(
     view: &dyn View,
     keys: KeySpace,
@@ -362,7 +365,7 @@ fn missing_of(
     Ok(missing)
 }
 
-/// The immediate pins among `limit` `BlockRefs` records.
+/// Reads up to `limit` `BlockRefs` records after `after`, and lists the immediate pins in them.
 fn immediate_in(
     view: &dyn View,
     keys: KeySpace,

@@ -52,8 +52,8 @@ impl PinRoot {
         self.vertex
     }
 
-    /// The CID as it was given. Without a recorded version, a CIDv0 where possible. For an identity placeholder, the
-    /// CID of the stored block.
+    /// The root's CID, in the version with which it was pinned. Without a recorded version, returns a CIDv0 where
+    /// possible. For the placeholder of an identity CID, returns the CID of the stored block.
     #[must_use]
     pub fn cid(&self) -> Cid {
         let short = version_0(self.vertex).filter(|_| self.version != Some(CidVersion::V1));
@@ -66,7 +66,7 @@ impl PinRoot {
         self.vertex == other.vertex && self.version.zip(other.version).is_none_or(|(own, other)| own == other)
     }
 
-    /// All roots that match, the one without a version first.
+    /// Iterates over the CID-version variants of this root that match it, starting with the one without a version.
     pub(crate) fn cid_versions(self) -> impl Iterator<Item = Self> {
         let versions = [None, Some(CidVersion::V0), Some(CidVersion::V1)];
         versions.into_iter().map(move |version| Self { version, ..self }).filter(move |root| root.matches(&self))

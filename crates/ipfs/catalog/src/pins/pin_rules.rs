@@ -23,7 +23,8 @@ pub(crate) struct PinRules<'run, 'view> {
 }
 
 impl PinRules<'_, '_> {
-    /// Joins the requested pin, or opens the pin as `new_id`. `holding` applies to a new recursive pin.
+    /// Reuses the existing pin that matches `request`, or creates one with the id `new_id`. `holding` applies only to a
+    /// new recursive pin.
     pub(crate) fn add(
         &mut self,
         position: Position,
@@ -64,7 +65,7 @@ impl PinRules<'_, '_> {
         Ok(if was_pinned { DagOutcome::AlreadyPinned { pin: id } } else { outcome })
     }
 
-    /// Pins a present block without links.
+    /// Pins a block that is already in the catalog and has no links, in a single command.
     pub(crate) fn add_leaf(
         &mut self,
         position: Position,
@@ -77,7 +78,8 @@ impl PinRules<'_, '_> {
         }
         match self.add(position, new_id, request, HoldMode::Shared)? {
             DagOutcome::PinOpened { pin } | DagOutcome::PinExists { pin } | DagOutcome::AlreadyPinned { pin } => {
-                // Links that were recorded earlier stay, and may need further steps.
+                // One step may not complete the pin: if links were recorded for the block earlier, they are kept and
+                // must be followed.
                 match self.advance(&pin)? {
                     DagOutcome::PinComplete => Ok(DagOutcome::PinComplete),
                     DagOutcome::OverQuota => self.abandon(&pin, &request.notes).map(|_| DagOutcome::OverQuota),
@@ -88,10 +90,10 @@ impl PinRules<'_, '_> {
         }
     }
 
-    /// The existing pin that serves a request.
+    /// Finds the existing pin that `request` can reuse, if any.
     pub(crate) fn joined(&self, request: &NewPin) -> Result<Option<(PinId, GradualPin)>, ReadRowError> {
-        // A pin without a recorded CID version is removed by an unpin under either version, so it can't replace the
-        // requested pin.
+        // A pin without a recorded CID version is removed by an unpin of either version, so only a request with
+        // `waits`, which refers to its pin by id, may reuse it.
         let serves = |pin: &GradualPin| {
             pin.root_with_cid_version() == request.root || (request.waits && pin.terms.version.is_none())
         };
@@ -99,7 +101,8 @@ impl PinRules<'_, '_> {
         Ok(alike.into_iter().find(|(_, pin)| serves(pin)))
     }
 
-    /// Does the next step of a pin. A complete pin replaces the direct pin, if a request has asked for that.
+    /// Runs the next step of a pin. Once the pin is complete, removes the root's unnamed direct pin if the request
+    /// asked for that.
     pub(crate) fn advance(&mut self, id: &PinId) -> Result<DagOutcome, ReadRowError> {
         let outcome = self.gradual.advance(self.dag, id)?;
         if outcome == DagOutcome::PinComplete
@@ -107,7 +110,8 @@ impl PinRules<'_, '_> {
             && let Some(root) = pin.terms.replaces_direct.take()
         {
             self.gradual.set_pin(self.dag, id, &pin)?;
-            // Direct pins with names belong to others, and have to outlast this pin.
+            // Remove only unnamed direct pins that don't outlive this pin. Named direct pins belong to other clients,
+            // so they stay.
             let outlives = |other: Option<u64>| pin.lasts_until(other);
             let nameless =
                 self.gradual.named(self.dag, pin.owner.as_ref(), root, PinMode::Direct, &Label::default())?;
@@ -127,7 +131,8 @@ impl PinRules<'_, '_> {
         match pin.phase {
             PinPhase::Complete => Ok(DagOutcome::PinComplete),
             PinPhase::Filling if pin.terms.waits || pin.notes != *notes => {
-                // The failed request must not remove the direct pin later.
+                // The pin stays for another request, but the failed request's instruction to remove the direct pin no
+                // longer applies.
                 pin.terms.replaces_direct = None;
                 self.gradual.set_pin(self.dag, id, &pin)?;
                 Ok(DagOutcome::PinIncomplete)
@@ -137,7 +142,8 @@ impl PinRules<'_, '_> {
     }
 
     pub(crate) fn replace(&mut self, old: &PinId, new: &PinId) -> Result<DagOutcome, ReadRowError> {
-        // A node may have proposed the end of a replacement before the catalog began to record claims.
+        // Don't release `old` if its replacement was cancelled. A node may have proposed this command before the
+        // catalog began to track cancellations.
         if self.gradual.pin(self.dag, old)?.is_some_and(|pin| !pin.claims.allow(*new))
             && self.gradual.pin(self.dag, new)?.is_some_and(|pin| pin.notes.replaced_pin().is_some())
         {
@@ -198,19 +204,21 @@ impl PinRules<'_, '_> {
         Ok(if is_kept && widest.is_none() { DagOutcome::PinKept } else { DagOutcome::PinsRemoved { widest } })
     }
 
-    /// Whether the current owner has a complete recursive pin of a root, which lasts as long as the command asks for.
+    /// Whether the current command's owner has a complete recursive pin of `root` that doesn't expire before the expiry
+    /// that the command requests.
     pub(crate) fn is_pinned_recursively(&self, root: PinRoot) -> Result<bool, ReadRowError> {
         self.keeps_dag(root, self.gradual.asked_expiry(), |_, _| false)
     }
 
-    /// Whether the new target of a reference is pinned recursively. Any expiry is enough if the reference retains its
-    /// targets itself.
+    /// Whether `root`, the new target of `reference`, is pinned recursively. The pin's expiry doesn't matter if the
+    /// reference retains its own versions.
     pub(crate) fn is_pinned_for(&self, reference: &Label, root: PinRoot) -> Result<bool, ReadRowError> {
         let is_kept = self.gradual.store.retention(self.dag.view(), reference.as_str())?.is_some();
         self.keeps_dag(root, if is_kept { Some(0) } else { self.gradual.asked_expiry() }, |_, _| false)
     }
 
-    /// Whether a root has a complete recursive pin, apart from the pins that are about to be removed.
+    /// Whether `root` has a complete recursive pin that lasts at least until `until`, ignoring the pins that `goes`
+    /// selects for removal.
     fn keeps_dag(
         &self,
         root: PinRoot,
@@ -251,7 +259,8 @@ impl PinRules<'_, '_> {
             .collect())
     }
 
-    /// Immediate pins have no owner.
+    /// Whether `root` has an immediate pin with this mode. Always false for a command issued by an owner, because
+    /// immediate pins have no owner.
     fn has_immediate(&self, root: PinRoot, mode: PinMode) -> Result<bool, ReadRowError> {
         Ok(self.gradual.owner().is_none() && self.dag.has_pin(root.vertex, mode)?)
     }
@@ -260,14 +269,15 @@ impl PinRules<'_, '_> {
         let SelectedPin::Gradual(id) = pin else { return self.dag.unpin(root.vertex, mode).map(drop) };
         self.gradual.release(self.dag, &id)?;
         if mode == PinMode::Direct {
-            // One small step completes the release.
+            // A direct pin has only one block, so finish its release now with a single step.
             self.gradual.advance(self.dag, &id)?;
         }
         Ok(())
     }
 }
 
-/// Whose pins are affected when all names are removed. The variants differ only for an author without an owner.
+/// Whether an unpin of all names also removes other owners' pins. The variants differ only for a command that isn't
+/// issued by an owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum OwnerFilter {
     Own,

@@ -1,4 +1,4 @@
-//! The counted records of gradual pins and references, on top of a view of the table.
+//! Buffers changes to the records of gradual pins and references, and keeps a count of each kind of record.
 
 use blockraft_blocks::{Codec, Multihash};
 use blockraft_table::table::{KeyRange, View};
@@ -15,11 +15,11 @@ use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::overlay::{RecordOverlay, after_prefix, behind};
 use crate::storage::record::{decode, encode};
 
-/// Pending changes to the records, with their totals.
+/// Pending changes to the records of gradual pins and references, with the record counts.
 pub(crate) struct PinStore {
     pub(crate) keys: KeySpace,
     pub(crate) records: RecordOverlay,
-    /// `None` until the first command for a gradual pin.
+    /// The record counts and the cluster version; `None` until the first command for a gradual pin loads them.
     pub(crate) totals: Option<TotalsRecord>,
     pub(crate) underflows: UnderflowCount,
 }
@@ -72,7 +72,7 @@ impl PinStore {
         }
     }
 
-    /// As [`write`](Self::write), for a record of the ledger that may exist.
+    /// Like [`write`](Self::write) for a `RecordKind::Ledger` record, but looks up whether the record exists.
     pub(crate) fn set_ledger(
         &mut self,
         view: &dyn View,
@@ -84,13 +84,13 @@ impl PinStore {
         Ok(())
     }
 
-    /// Adds a DAG node to the frontier. It must not be there yet.
+    /// Adds a DAG node to one of a pin's work queues. It must not be in that queue yet.
     pub(crate) fn want(&mut self, id: &PinId, frontier: &mut PinFrontier, part: PinFrontierPart, dag_node: &DagNodeId) {
         *frontier.count_mut(part) += 1;
         self.add(RecordKind::Frontiers, self.keys.frontier(id, part, dag_node), encode(&()));
     }
 
-    /// Removes a DAG node from the frontier.
+    /// Removes a DAG node from one of a pin's work queues.
     pub(crate) fn remove_from_frontier(
         &mut self,
         id: &PinId,
@@ -112,8 +112,8 @@ impl PinStore {
         self.has(view, &self.keys.frontier(id, part, dag_node))
     }
 
-    /// The next DAG nodes of a part of the frontier: starting after the last examined one, and wrapping around at the
-    /// end.
+    /// Returns up to `limit` DAG nodes from one of a pin's work queues, starting after the last examined one and
+    /// wrapping around at the end.
     pub(crate) fn next(
         &self,
         view: &dyn View,
@@ -134,7 +134,8 @@ impl PinStore {
         let whole = KeyRange { first: &first, end: &end };
         let mut pairs = if count == limit { self.records.scan_changed(whole, count) } else { Vec::new() };
         if pairs.len() == count {
-            // This run has written the whole part, as is usual for a small pin, so the table needs no scan.
+            // Fast path, common for small pins: the entire queue is among the pending changes, so the table needn't be
+            // scanned.
             let passed = pairs.partition_point(|(key, _)| *key < next);
             pairs.rotate_left(passed);
         } else {
@@ -145,12 +146,12 @@ impl PinStore {
         pairs.iter().map(dag_node).collect::<Result<_, _>>().map_err(|source| ReadRowError::Pin { source })
     }
 
-    /// Whether the pin has a private hold on a DAG node.
+    /// Whether the pin has its own (not shared) record that protects a DAG node.
     pub(crate) fn holds(&self, view: &dyn View, id: &PinId, dag_node: &DagNodeId) -> Result<bool, ReadRowError> {
         self.has(view, &self.keys.hold(dag_node, id))
     }
 
-    /// Whether the pin has a private hold on a block under any codec.
+    /// Whether the pin has its own (not shared) record that protects a block, under any codec.
     pub(crate) fn holds_block(&self, view: &dyn View, id: &PinId, multihash: &Multihash) -> Result<bool, ReadRowError> {
         let first = self.keys.holds_by(multihash, id);
         let range = KeyRange { first: &first, end: &after_prefix(first.clone()) };
@@ -158,7 +159,8 @@ impl PinStore {
         Ok(!found.is_empty())
     }
 
-    /// Removes an existing private hold. Returns the length of the block if the hold was the pin's last on that block.
+    /// Removes the pin's own record that protects a DAG node; the record must exist. Returns the block's length if the
+    /// pin no longer protects the block under any codec.
     pub(crate) fn drop_hold(
         &mut self,
         dag: &mut DagRecordOverlay<'_>,
@@ -166,8 +168,9 @@ impl PinStore {
         dag_node: &DagNodeId,
     ) -> Result<Option<u64>, ReadRowError> {
         self.take(RecordKind::Holds, self.keys.hold(dag_node, id));
-        // Lookups are cheaper than a scan. A direct pin has one hold, and a recursive pin holds only DAG nodes with
-        // known links.
+        // Check whether the pin still protects the block under another codec. Point lookups are cheaper than a scan,
+        // and are enough: a direct pin has only one record, and a recursive pin protects only raw DAG nodes and those
+        // with recorded links.
         for codec in dag.block_refs(&dag_node.multihash)?.linked.into_iter().chain([Codec::RAW]) {
             if self.holds(dag.view(), id, &DagNodeId { codec, ..*dag_node })? {
                 return Ok(None);

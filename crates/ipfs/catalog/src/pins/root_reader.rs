@@ -1,4 +1,4 @@
-//! Listing the roots of pins, whatever the kind of the pin.
+//! Lists pins by root, both immediate and gradual ones.
 
 use std::collections::BTreeSet;
 
@@ -16,18 +16,18 @@ use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::{DecodeRecordError, decode};
 use blockraft_table::table::{Table, View};
 
-/// Part of a listing of pins.
+/// One page of a listing of pinned roots.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PinRootPage {
     /// The roots of pins, in the order of their multihashes.
     pub pins: Vec<(DagNodeId, PinMode)>,
-    /// The `after` for the next page; `None` at the end of the listing.
+    /// The cursor to pass as `after` to get the next page; `None` on the last page.
     pub next: Option<Multihash>,
 }
 
 impl<T: Table> CatalogReader<T> {
-    /// Lists pins by the multihash of their root, from the first root after `after`: immediate pins, and gradual pins
-    /// without a name that hold all their blocks.
+    /// Lists pins by the multihash of their root, from the first root after `after`: immediate pins, and complete
+    /// gradual pins without a name.
     ///
     /// The call reads `limit` records of links and pins, clamped to 1 to [`LIST_LIMIT_MAX`]. A page may therefore be
     /// empty without being the last.
@@ -51,7 +51,7 @@ impl<T: Table> CatalogReader<T> {
     }
 
     /// Lists all pins of the roots on a page of [`pinned_roots`](Self::pinned_roots), without pins that are being
-    /// released. A page has all pins of its roots.
+    /// released. The pins of one root are never split across pages.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -76,7 +76,7 @@ impl<T: Table> CatalogReader<T> {
     }
 }
 
-/// The gradual pins whose roots sort after `after` and not after `last`, among about `limit` pins.
+/// Lists about `limit` gradual pins whose roots sort after `after`, up to and including `last`.
 fn gradual_pins(
     view: &dyn View,
     keys: KeySpace,
@@ -96,7 +96,7 @@ fn gradual_pins(
             let id = decode(&id).map_err(|source| ReadRowError::Pin { source })?;
             let pin = pin_in(view, keys, &id)?;
             let pin = pin.ok_or(ReadRowError::Pin { source: DecodeRecordError::Pin })?;
-            // A page never ends between two pins of one root.
+            // End the page only when the root changes, so that the pins of one root are never split across pages.
             if seen >= limit && root != Some(pin.root.multihash) {
                 return Ok(PinPage { items: pins, next: root });
             }

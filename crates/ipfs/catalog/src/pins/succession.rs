@@ -16,7 +16,7 @@ impl<T: Table> CatalogReader<T> {
     /// The pins that are released when `new` replaces `old`: `old`, the pin that `old` was to replace, and so on.
     ///
     /// The list ends before `new`, before a pin that was requested again after its replacement, and where an owner's
-    /// pin names another owner's pin.
+    /// pin claims to replace a pin of another owner.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -26,7 +26,8 @@ impl<T: Table> CatalogReader<T> {
 }
 
 impl GradualPinOverlay {
-    /// Records that the request at `command_id`, with these notes, has found the pin `id`. The later expiry applies.
+    /// Records that the request at `command_id` reuses the existing pin `id`. This cancels pending replacements of the
+    /// pin, and gives it the later of its own and the requested expiry.
     pub(crate) fn note_request(
         &mut self,
         dag: &DagRecordOverlay<'_>,
@@ -96,19 +97,20 @@ fn chain(
     Ok(chain)
 }
 
-/// Whether `successor`, with this record, may replace `old`, with these claims. An inherited claim counts as being as
-/// old as the original one.
+/// Whether the pin `successor`, whose record is `record`, may still release `old`, whose cancellation state is
+/// `claims`. If `successor` continues a replacement that another pin began, that pin's age is used.
 fn has_claim(successor: PinId, record: Option<&GradualPin>, old: PinId, claims: PinReplacementClaims) -> bool {
     let first = record.and_then(|pin| pin.notes.first_claimant(old));
     claims.renewed == Some(successor) || claims.allow(first.unwrap_or(successor))
 }
 
-/// A pin without name and notes is shared by all plain requests for its root.
+/// Whether a replacement may release this pin. That excludes a pin without name and metadata, because all plain
+/// requests for its root share it.
 fn is_replaceable(pin: &GradualPin) -> bool {
     let is_plain = pin.name.as_str().is_empty() && pin.notes.as_map().is_empty();
     pin.phase != PinPhase::Releasing && !is_plain && !pin.is_internal()
 }
 
-/// The longest chain of unfinished replacements that is released together with the last one. The number is part of the
-/// format.
+/// The maximum number of pins in a chain of unfinished replacements that are released at once. The number is part of
+/// the format.
 const CHAIN_MAX: usize = 10_000;

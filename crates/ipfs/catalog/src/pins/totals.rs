@@ -1,4 +1,4 @@
-//! The number of records that gradual pins and references have, so that a snapshot can be checked.
+//! Counts the records of gradual pins and references, so that a snapshot can be checked for completeness.
 
 use blockraft_table::table::View;
 use blockraft_types::LogIndex;
@@ -9,7 +9,7 @@ use crate::storage::consistent_view::ReadRowError;
 use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::record::{DecodeRecordError, LoadError, decode, decode_as, encode, encode_as};
 
-/// The number of records of each kind. The record exists once the catalog had a command for gradual pins.
+/// The number of catalog records of each kind. Stored once the catalog has applied its first command for gradual pins.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RecordCounts {
     pub(crate) pins: u64,
@@ -25,7 +25,7 @@ pub(crate) struct RecordCounts {
     ledger: u64,
 }
 
-/// The record of the totals.
+/// The stored record with the catalog's record counts and cluster version.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct TotalsRecord {
     pub(crate) totals: RecordCounts,
@@ -35,12 +35,12 @@ pub(crate) struct TotalsRecord {
 }
 
 impl TotalsRecord {
-    /// Encodes the record. The bytes are part of the digest that members compare, so each state keeps the version that
-    /// it always had.
+    /// Encodes the record. The bytes are part of the digest that members compare, so a given state must always be
+    /// encoded in the same record version, in every release.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let RecordCounts { shares, referrers, ledger, .. } = self.totals;
         match self.collects_since {
-            // From `Upkeep` on, the record's version is the cluster's.
+            // From `ClusterVersion::Upkeep` on, the record's version byte is the cluster version.
             since if ledger > 0 => encode_as(self.version as u8, &(self.totals, since, shares, referrers, ledger)),
             since if self.version >= ClusterVersion::Upkeep => {
                 encode_as(self.version as u8, &(self.totals, since, shares, referrers))
@@ -77,7 +77,7 @@ impl TotalsRecord {
         Ok(Self { totals: decode(record)?, collects_since: None, version: ClusterVersion::Initial })
     }
 
-    /// The record in `view`, if one exists.
+    /// Reads the totals record from `view`, if it exists.
     pub(crate) fn load(view: &dyn View, keys: KeySpace) -> Result<Option<Self>, LoadError> {
         let record = view.get(&keys.totals()).map_err(LoadError::Table)?;
         record.map(|record| Self::decode(&record)).transpose().map_err(LoadError::Record)
@@ -100,7 +100,7 @@ impl RecordCounts {
         [pins, roots, frontiers, holds, references, shares, referrers, ledger].into_iter().fold(0, u64::saturating_add)
     }
 
-    /// The number for one kind; `None` for a kind that isn't counted.
+    /// The counter for one kind of record; `None` for a kind that isn't counted.
     pub(crate) const fn of(&mut self, kind: RecordKind) -> Option<&mut u64> {
         match kind {
             RecordKind::Pins => Some(&mut self.pins),

@@ -1,4 +1,4 @@
-//! Changes pins in place, and recognises the interim pins that earlier cluster versions use instead.
+//! Updates pins in place. Also recognises the temporary pins with which earlier cluster versions emulate an update.
 
 use crate::commands::pin_update::PinUpdate;
 use crate::outcomes::dag_outcome::DagOutcome;
@@ -54,7 +54,8 @@ impl PinRules<'_, '_> {
         for (id, pin) in &pins {
             self.rewrite(*id, pin, &pin.updated(command_id, update))?;
         }
-        // The cost of a pin depends on the new owner's other pins, so it is known only after the write.
+        // Check the new owner's quota after the write, and roll back if it is exceeded: what a pin costs depends on
+        // that owner's other pins.
         if let Some((new_owner, before)) = receiver
             && self.gradual.owner_record(self.dag.view(), new_owner)?.is_some_and(|after| outgrows(&before, &after))
         {
@@ -66,7 +67,8 @@ impl PinRules<'_, '_> {
         Ok(DagOutcome::Done)
     }
 
-    /// If `old` is an interim pin for `new`, gives `new` the later of the two expiries.
+    /// If `old` is a temporary pin that stood in for `new` during a metadata update, gives `new` the later of the two
+    /// expiries.
     pub(crate) fn inherit_from_interim(&mut self, old: &PinId, new: &PinId) -> Result<(), ReadRowError> {
         if self.gradual.knows_hosting()
             && let Some(interim) = self.gradual.pin(self.dag, old)?.filter(|pin| pin.interim_for() == Some(*new))
@@ -91,7 +93,8 @@ impl PinRules<'_, '_> {
 }
 
 impl GradualPin {
-    /// The replaced pin, if this pin was opened only to hold its blocks while it got other metadata.
+    /// If this is a temporary pin that protects another pin's blocks while that pin's metadata is replaced, returns the
+    /// id of the other pin.
     #[must_use]
     pub fn interim_for(&self) -> Option<PinId> {
         let id = parse_id(self.name.as_str().strip_prefix("replacing ")?)?;
@@ -105,7 +108,8 @@ impl GradualPin {
             pin.notes = pin.notes.with_meta(meta);
         }
         if let Some(owner) = update.new_owner.as_ref().filter(|owner| **owner != self.owner) {
-            // The former owner's request must not remove a direct pin of the new owner.
+            // Also reset the state that belongs to the former owner. In particular, its request must not remove a
+            // direct pin of the new owner.
             pin.owner = owner.clone();
             pin.stopped_at = None;
             pin.terms.replaces_direct = None;

@@ -1,7 +1,7 @@
 //! Small records stored inside references.
 //!
-//! The CID of such a reference is an identity CID, which carries the record itself. So every replica knows the record
-//! from the catalog alone, and the log needs no further command.
+//! The CID of such a reference is an identity CID, which embeds the record itself. Every replica can therefore read the
+//! record from its catalog alone, and storing one needs no special log command.
 
 use blockraft_blocks::Cid;
 use blockraft_blocks::cid::CidTarget;
@@ -11,18 +11,19 @@ use thiserror::Error;
 
 use crate::references::reference::ReferenceTarget;
 
-/// A record is too long for a CID.
+/// The error for a record that is too long to embed in an identity CID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("the record to store in the reference exceeds {RECORD_BYTES_MAX} bytes")]
 pub struct RecordTooLong;
 
-/// A reference holds no such record, or the record of a newer release.
+/// The error for a reference target that doesn't embed a record of the expected type, or embeds one written by a newer
+/// release.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("the reference contains no inline record that this release can read")]
 pub struct UnrecognizedRecordError;
 
 impl ReferenceTarget {
-    /// The target that carries `record`.
+    /// Creates a target whose identity CID embeds `record`.
     ///
     /// # Errors
     ///
@@ -37,11 +38,11 @@ impl ReferenceTarget {
         Cid::from_bytes(&cid).map(Self).map_err(|_| RecordTooLong)
     }
 
-    /// The record that the target carries.
+    /// Decodes the record embedded in the target's identity CID.
     ///
     /// # Errors
     ///
-    /// [`UnrecognizedRecordError`] for any other target.
+    /// [`UnrecognizedRecordError`] if the target doesn't embed such a record.
     pub fn record<T: DeserializeOwned>(&self) -> Result<T, UnrecognizedRecordError> {
         let CidTarget::Inline(bytes) = self.0.target() else { return Err(UnrecognizedRecordError) };
         let Some((&FORMAT, body)) = bytes.split_first() else { return Err(UnrecognizedRecordError) };
@@ -49,10 +50,10 @@ impl ReferenceTarget {
     }
 }
 
-/// The longest record in bytes.
+/// The maximum size in bytes of an encoded record.
 pub const RECORD_BYTES_MAX: usize = 126;
 
-/// The first byte of a record.
+/// The format version, which precedes the record inside the identity CID.
 const FORMAT: u8 = 1;
 
 #[cfg(test)]
@@ -73,7 +74,7 @@ mod tests {
         let block = ReferenceTarget(Cid::v1(Codec::RAW, Multihash::of(HashCode::Sha2_256, b"a block")));
         assert_eq!(block.record::<()>(), Err(UnrecognizedRecordError));
 
-        // The text's length takes a byte.
+        // Leave one byte for the string's length prefix.
         let longest = "a".repeat(RECORD_BYTES_MAX - 1);
         assert_eq!(ReferenceTarget::of_record(&longest).unwrap().record(), Ok(longest.clone()));
         assert_eq!(ReferenceTarget::of_record(&(longest + "a")), Err(RecordTooLong));

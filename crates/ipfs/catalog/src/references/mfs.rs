@@ -1,13 +1,14 @@
 //! The MFS root: a reference, and the pin that protects its target.
 //!
-//! Once the log has request commands, three rules protect the content from garbage collection, whichever command is
+//! From `ClusterVersion::Requests` on, three rules protect the content from garbage collection, whichever command is
 //! applied:
 //!
 //! 1. The reference moves only to a root with a complete pin named [`MFS_PIN`].
-//! 2. That pin isn't released while the reference names its root.
-//! 3. The release begins with the command that moves the reference to another root.
+//! 2. That pin isn't released while the reference points to its root.
+//! 3. The command that moves the reference to another root also begins the release of the old pin.
 //!
-//! So a node may release any pin of that name at any time, such as the pin of a change that a crash left behind.
+//! So a node may safely try to release any pin of that name at any time, such as the pin of a change that a crash left
+//! behind.
 
 use serde::{Deserialize, Serialize};
 
@@ -29,7 +30,7 @@ pub struct MfsCommit {
 }
 
 impl MfsCommit {
-    /// A commit of these parts.
+    /// Creates a commit that moves the MFS root from `expected` to `root`.
     #[must_use]
     pub const fn new(
         expected: Option<ReferenceTarget>,

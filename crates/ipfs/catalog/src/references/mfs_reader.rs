@@ -1,4 +1,4 @@
-//! The reads with which a node prepares an MFS commit.
+//! Catalog reads that a node uses to prepare an MFS commit.
 
 use blockraft_table::table::Table;
 
@@ -8,7 +8,8 @@ use crate::sharing::view::SharedHoldsView;
 use crate::storage::consistent_view::ReadRowError;
 
 impl<T: Table> CatalogReader<T> {
-    /// Whether recursive pins share a hold on a DAG node and on all DAG nodes below, so that a new pin stops there.
+    /// Whether a DAG node and its entire subgraph are already protected by records that recursive pins share, so that a
+    /// new pin needn't traverse it.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).

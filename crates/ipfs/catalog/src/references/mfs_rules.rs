@@ -1,4 +1,5 @@
-//! Applies an MFS commit: links, the new pin, the compare-and-swap and the release, in one command.
+//! Applies an MFS commit in one command: records links, pins the new root, swaps the MFS reference, and releases the
+//! old root.
 
 use blockraft_types::Position;
 
@@ -16,7 +17,7 @@ use crate::references::mfs::MfsCommit;
 use crate::storage::consistent_view::ReadRowError;
 
 impl PinRules<'_, '_> {
-    /// See [`CommitFolders`](crate::RequestCommand::CommitFolders). A new pin gets `new_id`.
+    /// Applies a [`CommitFolders`](crate::RequestCommand::CommitFolders) command. A new pin gets `new_id`.
     pub(crate) fn commit_mfs(
         &mut self,
         position: Position,
@@ -25,14 +26,15 @@ impl PinRules<'_, '_> {
     ) -> Result<DagOutcome, ReadRowError> {
         let change = commit.change();
         let old = self.gradual.mfs_pin(self.dag, commit.expected.as_ref())?;
-        // Try the move first, so that a commit that has lost a race does no further work.
+        // Try to move the reference before pinning, so that a commit that has lost a race does no further work.
         let mut outcome = self.gradual.move_reference(self.dag, position, change.clone())?;
         if outcome == DagOutcome::PinIncomplete {
             self.pin_mfs(position, new_id, commit)?;
             outcome = self.gradual.move_reference(self.dag, position, change)?;
         }
         if outcome != DagOutcome::ReferenceMoved {
-            // A pin that the command has only joined belongs to another change.
+            // The commit failed, so release the pin only if this command created it. An existing pin that it reused
+            // belongs to another commit.
             self.gradual.release(self.dag, &new_id)?;
             self.take_steps(&new_id)?;
         } else if let Some(old) = old
@@ -46,7 +48,7 @@ impl PinRules<'_, '_> {
     fn pin_mfs(&mut self, position: Position, new_id: PinId, commit: MfsCommit) -> Result<(), ReadRowError> {
         let Some(root) = PinRoot::of(&commit.root.0) else { return Ok(()) };
         for (parent, links) in commit.links {
-            // Links that can't be recorded leave the pin incomplete.
+            // Ignore links that can't be recorded: the pin then stays incomplete, and the commit fails.
             if let Ok(links) = DagLinks::wide(links) {
                 self.dag.link(parent, links)?;
             }
@@ -60,7 +62,7 @@ impl PinRules<'_, '_> {
         Ok(())
     }
 
-    /// Returns false if further steps have work to do.
+    /// Runs up to `STEPS_MAX` steps of a pin. Returns false if the pin may need more.
     fn take_steps(&mut self, pin: &PinId) -> Result<bool, ReadRowError> {
         for _ in 0..STEPS_MAX {
             if !matches!(self.gradual.advance(self.dag, pin)?, DagOutcome::PinGoesOn { .. }) {
@@ -71,6 +73,6 @@ impl PinRules<'_, '_> {
     }
 }
 
-/// The maximum number of steps that a commit does for the new pin, and again for the release of the old one. The number
-/// is part of the format.
+/// The maximum number of steps that an MFS commit runs for the new pin, and again for the release of the old one. The
+/// number is part of the format.
 const STEPS_MAX: usize = 3;

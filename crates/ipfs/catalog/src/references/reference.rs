@@ -12,7 +12,7 @@ use crate::references::reserved::ReservedReferenceKind;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Reference {
-    /// The CID.
+    /// The CID that the reference points to.
     pub target: ReferenceTarget,
     /// The entry that set the reference to the CID.
     pub set: Position,
@@ -20,7 +20,7 @@ pub struct Reference {
     pub history: Vec<(ReferenceTarget, Position)>,
 }
 
-/// The CID of a reference.
+/// The CID that a reference points to.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(into = "Vec<u8>", try_from = "Vec<u8>")]
 pub struct ReferenceTarget(pub Cid);
@@ -37,7 +37,8 @@ pub struct ReferenceChange {
 }
 
 impl Reference {
-    /// The reference after the entry at `position` set it to `target`.
+    /// Returns the updated reference after the entry at `position` has set it to `target`. The previous target moves
+    /// into the history.
     pub(crate) fn moved(before: Option<Self>, target: ReferenceTarget, position: Position) -> Self {
         let mut history = Vec::new();
         if let Some(Self { target, set, history: older }) = before {
@@ -53,7 +54,8 @@ impl Label {
     /// The prefix of each [`times_reference`](Self::times_reference).
     pub const TIMES_PREFIX: &str = ReservedReferenceKind::ReferenceTimes.prefix();
 
-    /// The reference that tells when this reference was changed; `None` for the program's own references.
+    /// The name of the companion reference that records when this reference was changed; `None` for a reserved
+    /// reference.
     ///
     /// Each of its targets, current or previous, is a [record](ReferenceTarget::record) of two `u64`: the log index of a change,
     /// and its time in seconds since 1970. A change may have no record.
@@ -62,7 +64,7 @@ impl Label {
         if ReservedReferenceKind::covers(self.as_str()) {
             return None;
         }
-        // Hashed, because the longest name leaves no space for a prefix.
+        // Hash the name, because a name of maximum length would leave no space for the prefix.
         Self::new(format!("{}{}", Self::TIMES_PREFIX, Multihash::of(HashCode::Sha2_256, self.as_str().as_bytes()))).ok()
     }
 }

@@ -10,12 +10,12 @@ use crate::storage::overlay::{after_prefix, behind};
 use crate::storage::record::{DecodeRecordError, decode};
 use blockraft_table::table::{Pair, Table};
 
-/// Part of a listing of references.
+/// One page of a listing of references.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReferencePage {
-    /// References in the order of the bytes of their names.
+    /// The references, sorted bytewise by name.
     pub references: Vec<(Label, Reference)>,
-    /// The `after` for the next page; `None` at the end of the listing.
+    /// The cursor to pass as `after` to get the next page; `None` on the last page.
     pub next: Option<Label>,
 }
 

@@ -1,6 +1,6 @@
-//! The references in which the program stores its own records.
+//! The reserved references, in which blockraft stores its own records.
 
-/// Declares the kinds in one table, so that none can be missing from a restore's list.
+/// Declares all kinds of reserved references in one table, so that none can be added without a restore policy.
 macro_rules! kinds {
     ($($(#[$doc:meta])* $kind:ident = $name:literal, $on_restore:ident;)*) => {
         /// The prefix of each kind, and what a restore does with it.
@@ -14,7 +14,8 @@ macro_rules! kinds {
         }
 
         impl ReservedReferenceKind {
-            /// The prefix of this kind's names. Without a final slash, it is the name of the kind's only reference.
+            /// The name prefix of the references of this kind. A prefix without a trailing slash is the full name of
+            /// the kind's only reference.
             #[must_use]
             pub const fn prefix(self) -> &'static str {
                 match self {
@@ -26,35 +27,36 @@ macro_rules! kinds {
 }
 
 kinds! {
-    /// The rounds, results and alarm of catalog comparisons.
+    /// The state of audits, which compare the members' catalogs: their rounds, results and alarm.
     Audit = "audit/", Dropped;
     /// A revoked key. A restored cluster has a new certificate authority, which never signed it.
     RevokedKey = "lost-key/", Dropped;
     /// An HTTP token.
     Token = "token/", KeptWithTokens;
-    /// Marks a cluster that has had a token, and so requires one on loopback even after the last one is revoked.
+    /// Marks a cluster that has had an HTTP token, and so requires one on loopback even after the last token is
+    /// revoked.
     TokensRequired = "tokens-required", Kept;
     /// The bytes that a token has uploaded.
     TokenUsage = "usage/", KeptWithTokens;
     /// The time of the last backup.
     LastBackup = "backup", Kept;
-    /// Exists while the last backup has left IPNS or peer keys out.
+    /// Exists if the last backup omitted IPNS keys or peer keys.
     BackupLacksKeys = "backup-lacks-keys", Kept;
     /// An id that distinguishes this cluster's backups from those of an earlier cluster with the same cluster id.
     Formation = "formation", Kept;
     /// The root of MFS.
     MfsRoot = "files", Kept;
-    /// The members that wait to change MFS.
+    /// The queue of members that are waiting to change MFS.
     MfsQueue = "files-queue", Kept;
     /// The times at which a user's reference changed.
     ReferenceTimes = "ref-time/", Kept;
     /// The target of an IPNS name.
     IpnsName = "name/", Kept;
-    /// The head of a cluster setting.
+    /// The `SettingHeadRecord` of a cluster setting, which lists the parts of its value.
     Setting = "config/", Kept;
     /// A part of a cluster setting's value.
     SettingPart = "config-part/", Kept;
-    /// The digests of a member's own settings.
+    /// The digests of a member's local settings.
     MemberSettings = "config-member/", Kept;
     /// Marks a member that has sites to serve, but no gateway.
     NoGateway = "no-gateway/", Kept;
@@ -66,15 +68,17 @@ kinds! {
     FetchJob = "fetch/", Kept;
     /// Further details of a fetch job.
     FetchNote = "fetch-note/", Kept;
-    /// The member that may currently rebuild its catalog.
+    /// The member that is currently allowed to rebuild its catalog.
     Rebuild = "rebuild", Kept;
-    /// Marks a cluster as replaced in its bucket.
+    /// Marks that another cluster has replaced this one in its bucket.
     Replaced = "replaced", Dropped;
-    /// The records of issued client keys. A restored cluster has a new certificate authority.
+    /// The records of issued client keys. Dropped on restore, because a restored cluster has a new certificate
+    /// authority.
     Client = "client/", Dropped;
-    /// The members' names. A restored cluster assigns ids again.
+    /// The members' names. Dropped on restore, because a restored cluster assigns new member ids.
     MemberName = "member/", Dropped;
-    /// The IPNS keys' names and tombstones. The members of a restored cluster record the key files that they have.
+    /// The names and tombstones of IPNS keys. Dropped on restore, after which the members record the key files that
+    /// they have.
     IpnsKey = "key/", Dropped;
     /// Marks a member of release 0.7.0 that needs no token on loopback, although owners have tokens.
     OpenLoopback = "open-loopback/", Kept;
@@ -87,7 +91,7 @@ kinds! {
 pub enum ReferenceRestorePolicy {
     /// The new cluster keeps the reference.
     Kept,
-    /// The new cluster keeps the reference only if the operator asks for the tokens.
+    /// The new cluster keeps the reference only if the operator chooses to restore HTTP tokens.
     KeptWithTokens,
     /// The reference is dropped, because it is valid only in the old cluster.
     Dropped,
@@ -97,7 +101,7 @@ impl ReservedReferenceKind {
     /// The prefix of all reserved names.
     pub const NAMESPACE: &str = "blockraft/";
 
-    /// Whether a name is reserved, possibly for a kind of a later release.
+    /// Whether a reference name is in the reserved namespace, even if only a later release defines its kind.
     #[must_use]
     pub fn covers(name: &str) -> bool {
         name.starts_with(Self::NAMESPACE)
@@ -105,7 +109,7 @@ impl ReservedReferenceKind {
 }
 
 impl ReferenceRestorePolicy {
-    /// The prefixes of the kinds that are treated this way.
+    /// The name prefixes of the reserved reference kinds that have this restore policy.
     pub fn prefixes(self) -> impl Iterator<Item = &'static str> {
         KINDS.iter().filter(move |(_, on_restore)| *on_restore == self).map(|(prefix, _)| *prefix)
     }

@@ -1,8 +1,8 @@
-//! Finds the shared pins that cover a DAG node.
+//! Finds the pins that cover a DAG node through records shared between pins.
 //!
-//! Most DAG nodes have few ancestors, and a walk up the referrers is short. A block such as the empty file may be
-//! covered by millions of pins: a walk down from the oldest pins then fills a page sooner. The two walks alternate with
-//! growing budgets, so a page costs a small multiple of the cheaper walk.
+//! Most DAG nodes have few ancestors, and a walk up through their parents is short. A block such as the empty file may
+//! be covered by millions of pins: a walk down from the oldest pins then fills a page sooner. The two walks alternate
+//! with growing budgets, so a page costs a small multiple of the cheaper walk.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ use crate::sharing::share::DagNodeReferrer;
 use crate::sharing::view::SharedHoldsView;
 use crate::storage::consistent_view::ReadRowError;
 
-/// A request for the oldest pins that cover a held DAG node.
+/// A query for the oldest pins that cover a pinned DAG node.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CoveringPinQuery {
     pub(crate) dag_node: DagNodeId,
@@ -34,7 +34,8 @@ impl CoveringPinQuery {
         }
     }
 
-    /// Finds the pins by walking up the referrers; `None` if the number of reads reaches `reads_max`.
+    /// Finds the covering pins by walking up from the DAG node through its parents; `None` if the number of reads
+    /// reaches `reads_max`.
     pub(crate) fn walk_up(
         self,
         shares: &SharedHoldsView<'_>,
@@ -84,8 +85,8 @@ impl CoveringPinQuery {
         Ok(Some(pins))
     }
 
-    /// Whether held DAG nodes lead from `root` to the DAG node. `barren` collects the DAG nodes that don't. The result
-    /// is meaningless if the number of reads reaches `reads_max`.
+    /// Whether the queried DAG node is reachable from `root` through pinned DAG nodes. `barren` caches the DAG nodes
+    /// from which it isn't reachable. The result is meaningless if the number of reads reaches `reads_max`.
     fn is_below(
         self,
         shares: &SharedHoldsView<'_>,
@@ -112,7 +113,7 @@ impl CoveringPinQuery {
     }
 }
 
-/// The read budget of each walk's first attempt.
+/// The maximum number of record reads in the first attempt of each walk. Later attempts get larger budgets.
 const FIRST_BUDGET: usize = 1_024;
 
 const PINS_PER_PAGE: usize = 64;

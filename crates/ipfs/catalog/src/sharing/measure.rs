@@ -1,4 +1,4 @@
-//! Measures a pin that has skipped subgraphs, so that each block counts once.
+//! Computes the exact size of a pin that skipped already pinned subgraphs, counting each block once.
 //!
 //! The size is derived from a similar pin, the *base*: the base's size, plus the DAG nodes that only the new pin
 //! covers, minus those that only the base covers. A plain count of the whole DAG is interleaved with that computation,
@@ -19,11 +19,12 @@ use crate::sharing::view::SharedHoldsView;
 use crate::storage::consistent_view::ReadRowError;
 
 impl<T: Table> CatalogReader<T> {
-    /// The size of a pin that [needs measuring](GradualPin::needs_measuring), for
-    /// [`SetPinSize`](crate::RequestCommand::SetPinSize). `None` for other pins, and as soon as `should_continue` returns false.
+    /// Computes the exact size of a pin that [needs measuring](GradualPin::needs_measuring), for
+    /// [`SetPinSize`](crate::RequestCommand::SetPinSize). `None` for other pins, and as soon as `should_continue`
+    /// returns false.
     ///
-    /// If a similar DAG has a measured pin, the call reads roughly the difference between the two. Otherwise it reads
-    /// the whole DAG.
+    /// If a similar DAG has a pin whose size is exact, the call reads roughly the difference between the two. Otherwise
+    /// it reads the whole DAG.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).
@@ -56,8 +57,8 @@ fn race(
     Ok(None)
 }
 
-/// Chooses the base: the measured pin that covers the most of a sample of shared DAG nodes near `root`. The newest pin
-/// wins a tie.
+/// Chooses the pin from whose size the size of `root` is derived. It samples shared DAG nodes near `root`, and picks
+/// the pin of known size that covers most of them. The newest pin wins a tie.
 fn base_of(shares: &SharedHoldsView<'_>, root: DagNodeId) -> Result<Option<GradualPin>, ReadRowError> {
     let mut votes = BTreeMap::<PinId, usize>::new();
     let mut ahead = VecDeque::from([root]);
@@ -69,7 +70,8 @@ fn base_of(shares: &SharedHoldsView<'_>, root: DagNodeId) -> Result<Option<Gradu
             samples += 1;
             recent_pins_above(shares, dag_node)?.into_iter().for_each(|id| *votes.entry(id).or_default() += 1);
         }
-        // The other referrers of the root may be unmeasured too.
+        // Stop at shared DAG nodes, but always descend below the root: other pins that refer to the root may not have
+        // an exact size either.
         if share.is_parent() && (share.referrers() == 1 || dag_node == root) {
             ahead.extend(shares.links(&dag_node)?.as_slice());
         }
@@ -82,7 +84,7 @@ fn base_of(shares: &SharedHoldsView<'_>, root: DagNodeId) -> Result<Option<Gradu
     Ok(candidates.into_values().next_back())
 }
 
-/// Some pins that cover a DAG node, found through the newest referrers.
+/// Finds a sample of the pins that cover a DAG node, by following its most recently added parents upwards.
 fn recent_pins_above(shares: &SharedHoldsView<'_>, dag_node: DagNodeId) -> Result<BTreeSet<PinId>, ReadRowError> {
     let mut pins = BTreeSet::new();
     let mut ahead = vec![dag_node];
@@ -102,11 +104,11 @@ fn recent_pins_above(shares: &SharedHoldsView<'_>, dag_node: DagNodeId) -> Resul
 pub(crate) enum DagSizeCountProgress {
     GoesOn,
     Done(PinSize),
-    /// A DAG node has more ancestors than the base has DAG nodes.
+    /// Computing the difference was abandoned, because a DAG node has more ancestors than the base DAG has nodes.
     TooCostly,
 }
 
-/// Counts the difference between a DAG and a base.
+/// Computes a DAG's size from the known size of a base DAG, by counting the DAG nodes that were added and removed.
 pub(crate) struct DagDifference {
     base: PinSize,
     added: DagNodeCounter,
@@ -132,7 +134,8 @@ impl DagDifference {
                     (Some(dag_nodes), Some(blocks), Some(bytes)) => {
                         DagSizeCountProgress::Done(PinSize::new(dag_nodes, blocks, bytes))
                     }
-                    // The base's size is wrong, so only the plain count can be used.
+                    // The subtraction underflowed, so the base pin's recorded size is wrong. Fall back to counting the
+                    // entire DAG.
                     _ => DagSizeCountProgress::TooCostly,
                 }
             }
@@ -144,13 +147,14 @@ impl DagDifference {
     }
 }
 
-/// Counts the DAG nodes below a fully held root that aren't part of another DAG.
+/// Counts the DAG nodes below a completely pinned root, optionally excluding those that are part of another DAG.
 struct DagNodeCounter {
     other: Option<DagMembership>,
     ahead: Vec<DagNodeId>,
-    /// The counted DAG nodes with several referrers. No other DAG node can be met twice.
+    /// The already counted DAG nodes that have several parents or pins. Only these can be reached twice, so no others
+    /// are remembered.
     dag_nodes: BTreeSet<DagNodeId>,
-    /// The counted blocks that may be held under several codecs.
+    /// The already counted blocks that may be pinned under several codecs, remembered so that each counts once.
     twins: BTreeSet<Multihash>,
     size: PinSize,
 }
@@ -204,12 +208,13 @@ impl DagNodeCounter {
     }
 }
 
-/// Tests which DAG nodes are below a fully held root by searching up their referrers, and caches the results.
+/// Tests whether DAG nodes are below a completely pinned root by searching upwards through their parents, and caches
+/// the results.
 struct DagMembership {
     inside: BTreeSet<DagNodeId>,
     outside: BTreeSet<DagNodeId>,
     search_reads_max: usize,
-    /// Whether a search was cut short, which makes its result invalid.
+    /// Whether a search exceeded `search_reads_max`, which makes its result invalid.
     has_given_up: bool,
 }
 
@@ -223,7 +228,7 @@ impl DagMembership {
             return Ok(true);
         }
         let reads_max = shares.reads().saturating_add(self.search_reads_max);
-        // Each ancestor, with the child through which the search came.
+        // Maps each visited ancestor to the child from which the search reached it.
         let mut came_from = BTreeMap::new();
         let mut ahead = vec![start];
         while let Some(child) = ahead.pop() {
@@ -238,7 +243,8 @@ impl DagMembership {
                 }
                 came_from.insert(parent, child);
                 if self.inside.contains(&parent) {
-                    // The siblings along the path are likely to be asked for next.
+                    // Cache the children of every DAG node on the path as part of the DAG, since they are likely to be
+                    // queried next.
                     while let Some(child) = came_from.remove(&parent) {
                         self.inside.extend(shares.links(&parent)?.as_slice());
                         parent = child;
@@ -253,14 +259,16 @@ impl DagMembership {
     }
 }
 
-/// The number of reads that one count does before the other count runs.
+/// The number of record reads after which the size computation switches between the difference count and the plain
+/// count.
 const READS_PER_ROUND: usize = 512;
 
-/// The search for a base stops at either limit: shared DAG nodes sampled, or records read.
+/// The maximum number of shared DAG nodes sampled when choosing a base pin. The search also stops after
+/// `SEARCH_READS_MAX` record reads.
 const SAMPLES_MAX: usize = 8;
 const SEARCH_READS_MAX: usize = 4_096;
 
-/// The limits per sampled DAG node: the reads to find the pins above it, and the older referrers that are followed from
-/// each ancestor.
+/// The maximum number of record reads to find the pins above one sampled DAG node. `SAMPLE_FAR_MAX` limits how many
+/// older parents or pins are followed from each ancestor.
 const SAMPLE_READS_MAX: usize = 64;
 const SAMPLE_FAR_MAX: usize = 2;

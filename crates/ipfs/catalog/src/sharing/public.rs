@@ -1,9 +1,9 @@
 //! Decides whether a public pin covers a block.
 //!
-//! A walk up the referrers ends at the first public pin, the *witness*. The witness is cached for the DAG nodes on the
-//! path and for the block's links, so a reader that descends a DAG causes no further walk. A pin keeps all its DAG
-//! nodes until its release, and the witness is read again at each use, so a stale cache entry never makes a block
-//! public.
+//! A walk up through the block's ancestors ends at the first public pin, the *witness*. The witness is cached for the
+//! DAG nodes on the path and for the block's links, so a reader that descends a DAG causes no further walk. A pin keeps
+//! all its DAG nodes until its release, and the witness is read again at each use, so a stale cache entry never makes a
+//! block public.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,7 +23,7 @@ use crate::storage::consistent_view::{ReadRowError, record_in, scan};
 use crate::storage::keys::KeySpace;
 use crate::storage::overlay::after_prefix;
 
-/// The blocks under the public pins of one catalog, with a bounded cache of earlier searches.
+/// Tests whether blocks are covered by a public pin of one catalog, with a size-limited cache of earlier searches.
 #[derive(Debug)]
 pub struct PublicBlocks {
     needs_mark: bool,
@@ -33,7 +33,7 @@ pub struct PublicBlocks {
 #[derive(Debug, Default)]
 struct PublicPinSearchCache {
     witnesses: BTreeMap<DagNodeId, PinId>,
-    /// The previous generation of `witnesses`.
+    /// The previous contents of `witnesses`, moved here when that cache was last full.
     older: BTreeMap<DagNodeId, PinId>,
     /// DAG nodes that no public pin covers. Valid only at the position `barren_at`.
     barren: BTreeSet<DagNodeId>,
@@ -50,13 +50,13 @@ struct PublicPinSearch<'a> {
 }
 
 impl PublicBlocks {
-    /// The blocks under pins whose name begins with `public/`.
+    /// Creates a checker that treats only pins whose name begins with `public/` as public.
     #[must_use]
     pub fn marked() -> Self {
         Self { needs_mark: true, memory: Mutex::default() }
     }
 
-    /// The blocks under all pins, except for MFS pins and the pins of owners that may not share.
+    /// Creates a checker that treats all pins as public, except for MFS pins and the pins of owners that may not share.
     #[must_use]
     pub fn pinned() -> Self {
         Self { needs_mark: false, memory: Mutex::default() }
@@ -78,7 +78,8 @@ impl PublicBlocks {
         let (position, keys) = catalog.moment(view.as_ref())?;
         let shares = SharedHoldsView::new(view.as_ref(), keys);
         let search = PublicPinSearch { blocks: self, view: view.as_ref(), keys, position, shares, reads_max };
-        // A block may have millions of referrers, and usually one of the first few leads to a witness.
+        // Start with a narrow search and widen it as needed: a block may have millions of parents, but one of the first
+        // few usually leads to a public pin.
         let mut width = 8_usize;
         loop {
             let found = search.block(multihash, width)?;
@@ -91,7 +92,8 @@ impl PublicBlocks {
 }
 
 impl PublicPinSearch<'_> {
-    /// Reads `width` records of each list of holds or referrers. `None` if that isn't enough to decide.
+    /// Whether a public pin covers the block, reading about `width` entries of each list of pins or parents. `None` if
+    /// that isn't enough to decide.
     fn block(&self, multihash: &Multihash, width: usize) -> Result<Option<bool>, ReadRowError> {
         let block_refs = self.shares.block_refs(multihash)?;
         let held = self.shares.held(*multihash, &block_refs)?;
@@ -111,12 +113,14 @@ impl PublicPinSearch<'_> {
                 return Ok(Some(true));
             }
         }
-        // Immediate pins have neither name nor owner, and show only in the count.
+        // Immediate pins leave no per-block record, so infer them from a surplus in the pin count. They have no name or
+        // owner, so they are public only if all pins are.
         let has_immediate = ((holders.len() + held.len()) as u64) < block_refs.holders;
         Ok((is_whole && holds.len() < width).then_some(has_immediate && !self.blocks.needs_mark))
     }
 
-    /// Searches depth first, starting with the newest referrers.
+    /// Searches the ancestors of `start` for a public pin, depth first, starting with the most recently added parents.
+    /// `None` if the search is inconclusive.
     fn walk_up(&self, start: DagNodeId, width: usize) -> Result<Option<bool>, ReadRowError> {
         let mut ahead = vec![(DagNodeReferrer::Parent(start), 0)];
         let mut path = Vec::new();
@@ -199,5 +203,5 @@ impl PublicPinSearchCache {
     }
 }
 
-/// The capacity of each part of the cache.
+/// The maximum number of DAG nodes in each collection of `PublicPinSearchCache`.
 const DAG_NODES_MAX: usize = 1 << 15;

@@ -1,4 +1,4 @@
-//! The record of a DAG node that pins with shared holds hold, or have yet to hold.
+//! The record that recursive pins share for each DAG node that they protect or have yet to protect.
 
 use blockraft_table::table::View;
 use serde::{Deserialize, Serialize};
@@ -10,35 +10,36 @@ use crate::storage::consistent_view::{ReadRowError, records_of};
 use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::record::{decode, encode};
 
-/// The state and the referrers of a DAG node.
+/// The shared pin state of a DAG node, and the parents and pins that refer to it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct DagNodeHoldRecord {
     pub(crate) state: DagNodeHoldState,
-    /// The length of the block, once the DAG node is held.
+    /// The length of the block in bytes. Set once the DAG node is protected.
     pub(crate) length: u64,
-    /// The newest pin whose counts include the DAG node.
+    /// The newest pin whose recorded size includes this DAG node.
     pub(crate) counted_by: Option<PinId>,
-    /// The newest referrers, the newest last.
+    /// The most recently added parents and pins that refer to the DAG node, newest last.
     pub(crate) near: Vec<DagNodeReferrer>,
-    /// The number of further referrers, each of which is stored in a record of its own.
+    /// The number of referring parents and pins that don't fit in `near`. Each is stored in a separate record.
     pub(crate) far: u64,
 }
 
-/// How much of a DAG node and its subgraph is held. The order of the variants is part of the format.
+/// How much of a DAG node and its subgraph is protected by pins. The order of the variants is part of the format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum DagNodeHoldState {
-    /// No step has found both the block and its links yet.
+    /// Not protected yet: no pin step has found both the block and its links.
     #[default]
     Wanted,
-    /// Held, and without links.
+    /// The DAG node is protected, and has no links.
     Leaf,
-    /// Held, but DAG nodes below it may be missing.
+    /// The DAG node is protected, but some of its descendants may not be yet.
     Open,
-    /// Held together with all DAG nodes below.
+    /// The DAG node and all its descendants are protected.
     Whole,
 }
 
-/// A held parent or a pin that keeps a DAG node held. The order of the variants is part of the format.
+/// Something that keeps a DAG node protected: a protected parent, or a pin rooted at the DAG node. The order of the
+/// variants is part of the format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum DagNodeReferrer {
     Pin(PinId),
@@ -50,12 +51,12 @@ impl DagNodeHoldRecord {
         self.state != DagNodeHoldState::Wanted
     }
 
-    /// Whether the DAG node and everything below it are held, so that a pin needn't descend.
+    /// Whether the DAG node and all its descendants are protected, so that a new pin needn't traverse them.
     pub(crate) const fn is_whole(&self) -> bool {
         matches!(self.state, DagNodeHoldState::Leaf | DagNodeHoldState::Whole)
     }
 
-    /// Whether the DAG node is a referrer of other DAG nodes.
+    /// Whether the DAG node is protected and has links, so that its children list it as a parent.
     pub(crate) const fn is_parent(&self) -> bool {
         matches!(self.state, DagNodeHoldState::Open | DagNodeHoldState::Whole)
     }
@@ -64,19 +65,21 @@ impl DagNodeHoldRecord {
         self.far.saturating_add(self.near.len() as u64)
     }
 
-    /// Adds a new referrer. The caller stores the updated record.
+    /// Adds a parent or pin that refers to the DAG node. The caller must store the updated record.
     pub(crate) fn add(&mut self, store: &mut PinStore, dag_node: &DagNodeId, referrer: DagNodeReferrer) {
         if self.near.len() >= NEAR_MAX {
             let oldest = self.near.remove(0);
             store.add(RecordKind::Referrers, oldest.key(store.keys, dag_node), encode(&()));
             self.far += 1;
         }
-        // Many shared holds are in memory while entries are applied, and most have one referrer.
+        // Avoid spare capacity: many of these records are in memory while entries are applied, and most have one
+        // element here.
         self.near.reserve_exact(1);
         self.near.push(referrer);
     }
 
-    /// Removes a referrer, and returns whether it was present. The caller stores the updated record.
+    /// Removes a parent or pin that refers to the DAG node, and returns whether it was present. The caller must store
+    /// the updated record.
     pub(crate) fn remove(
         &mut self,
         store: &mut PinStore,
@@ -99,7 +102,7 @@ impl DagNodeHoldRecord {
 }
 
 impl DagNodeReferrer {
-    /// The key of a referrer that doesn't fit into the `DagNodeHoldRecord` record of `dag_node`.
+    /// The key under which this parent or pin is stored when it doesn't fit into the `DagNodeHoldRecord` of `dag_node`.
     pub(crate) fn key(&self, keys: KeySpace, dag_node: &DagNodeId) -> Vec<u8> {
         [keys.referrers_of(dag_node), encode(self)].concat()
     }
@@ -115,6 +118,6 @@ pub(crate) fn shares_of(
     records_of(view, dag_nodes, |dag_node| keys.share(dag_node), decode)
 }
 
-/// The number of referrers stored inside a `DagNodeHoldRecord`: enough for an old version of a DAG, its successor, and one
-/// more.
+/// The maximum number of referring parents and pins stored inline in a `DagNodeHoldRecord`: enough for an old version
+/// of a DAG, its successor, and one more.
 const NEAR_MAX: usize = 3;

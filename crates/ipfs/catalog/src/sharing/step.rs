@@ -1,8 +1,9 @@
-//! One bounded step of a pin with shared holds: filling, release, or the conversion of private holds.
+//! One step, of limited cost, of a pin that shares its records with other pins. A step protects blocks, releases them,
+//! or converts the pin's private records to shared ones.
 //!
-//! A step goes depth first through the DAG nodes that it discovers, and leaves the rest on the frontier. A filling pin
-//! lists the open DAG nodes that it has visited. Once no DAG node is wanted, the last steps mark these DAG nodes as
-//! whole.
+//! A step traverses the DAG nodes that it discovers depth first, and leaves the rest in the pin's work queue (its
+//! frontier). While a pin is being added, it also lists the visited DAG nodes whose subgraph isn't fully protected yet.
+//! Once the traversal is finished, the last steps mark those DAG nodes as `DagNodeHoldState::Whole`.
 
 use foldhash::fast::RandomState;
 use indexmap::IndexSet;
@@ -21,16 +22,16 @@ use crate::storage::consistent_view::{ReadRowError, record_in};
 use crate::storage::keys::RecordKind;
 use crate::storage::record::DecodeRecordError;
 
-/// The state of a step in progress.
+/// The state of a running step of a pin that shares its records with other pins.
 pub(crate) struct SharedHoldPinStep<'run, 'view> {
     store: &'run mut PinStore,
     shares: &'run mut RecordCache<DagNodeId, DagNodeHoldRecord>,
     dag: &'run mut DagRecordOverlay<'view>,
     id: PinId,
     pin: &'run mut GradualPin,
-    /// The remainder of the step's limits.
+    /// How many more DAG nodes and links this step may process.
     left: PinStepLimits,
-    /// Discovered DAG nodes that are yet to be examined, and aren't on the frontier.
+    /// DAG nodes that this step has discovered but not yet examined. They aren't in the pin's stored work queue.
     stack: IndexSet<DagNodeId, RandomState>,
     /// The DAG nodes whose records were [read ahead](Self::look_ahead).
     foreseen: IndexSet<DagNodeId, RandomState>,
@@ -48,7 +49,7 @@ impl<'run, 'view> SharedHoldPinStep<'run, 'view> {
         Self { store, shares, dag, id, pin, left: limits, stack: IndexSet::default(), foreseen: IndexSet::default() }
     }
 
-    /// Makes the pin a referrer of its root, before the first step.
+    /// Registers the pin in its root's `DagNodeHoldRecord`. Called before the pin's first step.
     pub(crate) fn refer_to_root(mut self) -> Result<(), ReadRowError> {
         let root = self.pin.root;
         let mut share = self.take_or_new(&root)?.0;
@@ -57,9 +58,9 @@ impl<'run, 'view> SharedHoldPinStep<'run, 'view> {
         Ok(())
     }
 
-    /// Runs the step. The pin has no work left if its frontier is empty afterwards.
+    /// Runs the step. The pin has no work left if its `frontier` is empty afterwards.
     pub(crate) fn take(mut self) -> Result<(), ReadRowError> {
-        // A conversion is finished before a release begins, since the frontier can serve only one of the two.
+        // Finish a conversion before starting a release, because both use the pin's single work queue.
         if self.pin.holding == HoldMode::Converting {
             self.walk(Self::convert)?;
             self.drain_visited(Self::seal)?;
@@ -80,7 +81,8 @@ impl<'run, 'view> SharedHoldPinStep<'run, 'view> {
         }
     }
 
-    /// Examines DAG nodes up to the limits. `examine` returns false for a DAG node without block or links.
+    /// Calls `examine` on queued DAG nodes until the step's limits are reached. `examine` returns false if a DAG node's
+    /// block or links are missing.
     fn walk(
         &mut self,
         examine: impl Fn(&mut Self, &DagNodeId) -> Result<bool, ReadRowError>,
@@ -126,8 +128,8 @@ impl<'run, 'view> SharedHoldPinStep<'run, 'view> {
         Ok(())
     }
 
-    /// Reads the records of the next DAG nodes, and of those below them, with one batch per kind of record and level.
-    /// This only fills caches, so it has no effect on the result of the step.
+    /// Prefetches the records of the next DAG nodes and their descendants, with one batched read per record kind and
+    /// DAG level. This only fills caches, so it has no effect on the result of the step.
     fn look_ahead(&mut self, mut level: Vec<DagNodeId>) {
         let mut left = self.left.dag_nodes_max.min(AHEAD_MAX);
         level.truncate(left);
@@ -144,7 +146,8 @@ impl<'run, 'view> SharedHoldPinStep<'run, 'view> {
         self.shares.look_ahead(dag_nodes.to_vec(), |dag_nodes| shares_of(self.dag.view(), self.store.keys, dag_nodes));
     }
 
-    /// Removes visited DAG nodes from the frontier, once none is left to hold.
+    /// Once the traversal is finished, removes DAG nodes from the pin's `Visited` queue and calls `each` on them, up to
+    /// the step's limit.
     fn drain_visited(
         &mut self,
         each: impl Fn(&mut Self, &DagNodeId) -> Result<(), ReadRowError>,
@@ -181,7 +184,8 @@ impl<'run, 'view> SharedHoldPinStep<'run, 'view> {
             if below.is_whole() {
                 self.count(link, &mut below)?;
             } else {
-                // Each DAG node on the frontier of a filling pin has a `DagNodeHoldRecord` record.
+                // Skip the duplicate check for a new record: every DAG node in this pin's queues already has a
+                // `DagNodeHoldRecord`.
                 self.discover(
                     link,
                     if is_new {
@@ -196,7 +200,8 @@ impl<'run, 'view> SharedHoldPinStep<'run, 'view> {
         Ok(true)
     }
 
-    /// Replaces a private hold of a complete pin with a shared one. The pin's counts don't change.
+    /// Replaces a complete pin's private record for a DAG node with a shared one. The pin's recorded size doesn't
+    /// change.
     fn convert(&mut self, dag_node: &DagNodeId) -> Result<bool, ReadRowError> {
         let mut share = self.find(dag_node)?.ok_or_else(contradiction)?;
         let links = self.follow(dag_node)?.ok_or_else(contradiction)?;
@@ -216,7 +221,8 @@ impl<'run, 'view> SharedHoldPinStep<'run, 'view> {
         Ok(true)
     }
 
-    /// Releases a DAG node, unless it has a referrer: another pin may have referred to it since the last step.
+    /// Releases a DAG node, unless a parent or pin still refers to it. Another pin may have started to refer to it
+    /// since it was queued.
     fn release(&mut self, dag_node: &DagNodeId) -> Result<bool, ReadRowError> {
         let Some(share) = self.find(dag_node)?.filter(|orphan| orphan.referrers() == 0) else { return Ok(true) };
         self.store.count_removed(RecordKind::Shares);
@@ -228,7 +234,8 @@ impl<'run, 'view> SharedHoldPinStep<'run, 'view> {
         }
         if share.is_held() {
             self.dag.drop_holder(dag_node.multihash)?;
-            // This count only indicates progress, because a release also frees DAG nodes that other pins have counted.
+            // Saturate, because a release also frees DAG nodes that aren't included in this pin's size. The size only
+            // indicates progress here.
             self.pin.vertices = self.pin.vertices.saturating_sub(1);
             self.pin.blocks = self.pin.blocks.saturating_sub(1);
             self.pin.bytes = self.pin.bytes.saturating_sub(share.length);
@@ -236,7 +243,8 @@ impl<'run, 'view> SharedHoldPinStep<'run, 'view> {
         Ok(true)
     }
 
-    /// Removes a referrer, if present. The pin that removes the last referrer releases the DAG node.
+    /// Removes `referrer` from a DAG node's record, if present. If nothing refers to the DAG node any more, queues it
+    /// for release by this pin.
     fn withdraw(&mut self, dag_node: &DagNodeId, referrer: DagNodeReferrer) -> Result<(), ReadRowError> {
         let cached = self.shares.get_mut(dag_node, || record_in(self.dag.view(), &self.store.keys.share(dag_node)))?;
         if let Some(share) = &mut cached.value
@@ -250,8 +258,8 @@ impl<'run, 'view> SharedHoldPinStep<'run, 'view> {
         Ok(())
     }
 
-    /// Holds a DAG node, and lists an open DAG node as visited. Returns the referrer to add to the links, unless the
-    /// DAG node was held before.
+    /// Protects a DAG node, and adds it to the `Visited` queue if its subgraph isn't fully protected yet. Returns the
+    /// parent entry to add to each child's record, or `None` if the DAG node was already protected.
     fn hold(
         &mut self,
         dag_node: &DagNodeId,
@@ -269,8 +277,8 @@ impl<'run, 'view> SharedHoldPinStep<'run, 'view> {
         Ok(is_first.then_some(DagNodeReferrer::Parent(*dag_node)))
     }
 
-    /// Adds a held DAG node to the counts of the pin, and detects when the counts stop being exact: the pin skips the
-    /// DAG nodes below, a newer pin has overwritten `counted_by`, or the pin may have counted the block under another
+    /// Adds a protected DAG node to the pin's size. Marks the size as inexact if the pin skips the DAG node's
+    /// descendants, if a newer pin has overwritten `counted_by`, or if the pin may have counted the block under another
     /// codec.
     fn count(&mut self, dag_node: &DagNodeId, share: &mut DagNodeHoldRecord) -> Result<(), ReadRowError> {
         let mark = Some(self.id);
@@ -291,7 +299,8 @@ impl<'run, 'view> SharedHoldPinStep<'run, 'view> {
         Ok(())
     }
 
-    /// Puts a DAG node on the stack, unless the DAG node is there already or in one of `parts`.
+    /// Pushes a DAG node onto the traversal stack, unless it is already on the stack or in one of the queues in
+    /// `parts`.
     fn discover(&mut self, dag_node: &DagNodeId, parts: &[PinFrontierPart]) -> Result<(), ReadRowError> {
         for &part in parts {
             if self.pin.frontier.count(part) > 0 && self.store.is_wanted(self.dag.view(), &self.id, part, dag_node)? {
@@ -302,7 +311,8 @@ impl<'run, 'view> SharedHoldPinStep<'run, 'view> {
         Ok(())
     }
 
-    /// The links of a DAG node, charged to the step; `None` if block or links are missing.
+    /// Reads a DAG node's links and deducts them from the step's link budget; `None` if the block or its links are
+    /// missing.
     fn follow(&mut self, dag_node: &DagNodeId) -> Result<Option<DagLinks>, ReadRowError> {
         let LinkLookup::Known(links) = self.dag.link_lookup(dag_node, PinMode::Recursive)? else { return Ok(None) };
         self.left.links_max = self.left.links_max.saturating_sub(links.as_slice().len());
@@ -334,12 +344,12 @@ impl<'run, 'view> SharedHoldPinStep<'run, 'view> {
     }
 }
 
-/// The read-ahead limits of a step: the waiting DAG nodes per read, and the total including their descendants. Higher
-/// limits would read more records that only a later step needs.
+/// The maximum number of queued DAG nodes that a step prefetches at once. `AHEAD_MAX` limits the total including their
+/// descendants. Higher limits would read more records that only a later step needs.
 const WAITING_AHEAD_MAX: usize = 32;
 const AHEAD_MAX: usize = 96;
 
-/// The error for records that break an invariant of shared holds.
+/// The error for stored records that violate one of the invariants listed in the `sharing` module.
 const fn contradiction() -> ReadRowError {
     ReadRowError::Pin { source: DecodeRecordError::Pin }
 }

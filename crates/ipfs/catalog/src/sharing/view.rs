@@ -1,4 +1,5 @@
-//! Reads shared holds, referrers and links from one view of the table, and counts the reads.
+//! Reads the records that recursive pins share, and DAG links, from one view of the table. Counts the reads so that
+//! searches can limit their cost.
 
 use core::cell::Cell;
 
@@ -16,7 +17,7 @@ use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::overlay::after_prefix;
 use crate::storage::record::decode;
 
-/// The shared holds at one moment.
+/// A point-in-time view of the records that recursive pins share, with a count of the reads made through it.
 pub(crate) struct SharedHoldsView<'a> {
     view: &'a dyn View,
     keys: KeySpace,
@@ -49,7 +50,7 @@ impl<'a> SharedHoldsView<'a> {
         pin_in(self.view, self.keys, id)
     }
 
-    /// At most `limit` pins, from the id `first` on.
+    /// Reads up to `limit` gradual pins, starting at the id `first`.
     pub(crate) fn pins(&self, first: &PinId, limit: usize) -> Result<Vec<(PinId, GradualPin)>, ReadRowError> {
         let pairs = scan(self.view, &self.keys.pin(first), &self.keys.end(RecordKind::Pins), limit)?;
         self.charge(1 + pairs.len());
@@ -63,7 +64,7 @@ impl<'a> SharedHoldsView<'a> {
         Ok(links)
     }
 
-    /// The held DAG nodes of a block, given its `BlockRefs`.
+    /// Returns the DAG nodes of a block, one per codec, that a `DagNodeHoldRecord` protects.
     pub(crate) fn held(&self, multihash: Multihash, block_refs: &BlockRefs) -> Result<Vec<DagNodeId>, ReadRowError> {
         let mut held = Vec::new();
         for &codec in [Codec::RAW].iter().chain(&block_refs.linked) {
@@ -73,8 +74,8 @@ impl<'a> SharedHoldsView<'a> {
         Ok(held)
     }
 
-    /// At most `far_max` of the separately stored referrers, followed by those inside the `DagNodeHoldRecord`, the newest
-    /// last.
+    /// Returns parents and pins that refer to a DAG node: up to `far_max` of the separately stored ones, followed by
+    /// those inline in its `DagNodeHoldRecord`, newest last.
     pub(crate) fn referrers(&self, dag_node: &DagNodeId, far_max: usize) -> Result<Vec<DagNodeReferrer>, ReadRowError> {
         let DagNodeHoldRecord { near, far, .. } = self.share(dag_node)?;
         let limit = far_max.min(far.try_into().unwrap_or(usize::MAX));
@@ -88,7 +89,7 @@ impl<'a> SharedHoldsView<'a> {
         far.chain(near.into_iter().map(Ok)).collect::<Result<_, _>>().map_err(|source| ReadRowError::Pin { source })
     }
 
-    /// All referrers of a DAG node; `None` if the [reads](Self::reads) reach `reads_max`.
+    /// Returns all parents and pins that refer to a DAG node; `None` if the [reads](Self::reads) reach `reads_max`.
     pub(crate) fn all_referrers(
         &self,
         dag_node: &DagNodeId,

@@ -1,5 +1,5 @@
-//! Decoded records on top of a view of the table: while a run of entries is applied, each record is read once, and each
-//! changed record is encoded once.
+//! A write-back cache of decoded catalog records. While a batch of entries is applied, each record is read once, and
+//! each changed record is encoded once.
 
 use core::cell::RefCell;
 use core::hash::Hash;
@@ -11,7 +11,8 @@ use indexmap::map::Entry;
 
 use crate::storage::consistent_view::ReadRowError;
 
-/// The records of one kind that were read or changed, in order of first use: the hasher's seed affects no result.
+/// Caches the records of one kind that were read or changed. They are kept in order of first use, so the random hasher
+/// seed can't affect results.
 pub(crate) struct RecordCache<K, V>(RefCell<CachedRecords<K, V>>);
 
 type CachedRecords<K, V> = IndexMap<K, CachedRecord<V>, RandomState>;
@@ -27,7 +28,7 @@ impl<K: Copy + Ord + Hash, V: Clone> RecordCache<K, V> {
         Self(RefCell::default())
     }
 
-    /// A copy of a record. `read` gets the record from the view on first use, and must not use this cache.
+    /// Returns a copy of a record. On a cache miss it calls `read`, which must not use this cache.
     pub(crate) fn get(
         &self,
         key: &K,
@@ -45,12 +46,13 @@ impl<K: Copy + Ord + Hash, V: Clone> RecordCache<K, V> {
         Self::load(self.0.get_mut(), key, read)
     }
 
-    /// A copy of a record that is in memory.
+    /// Returns a copy of a cached record without reading the table; `None` on a cache miss.
     pub(crate) fn peek(&self, key: &K) -> Option<Option<V>> {
         self.0.borrow().get(key).map(|cached| cached.value.clone())
     }
 
-    /// Reads the uncached records among `keys` together and in key order, which costs less than one by one.
+    /// Prefetches the uncached records among `keys` in one batch and in key order, which is cheaper than reading them
+    /// one by one.
     pub(crate) fn look_ahead(
         &mut self,
         mut keys: Vec<K>,
@@ -62,7 +64,8 @@ impl<K: Copy + Ord + Hash, V: Clone> RecordCache<K, V> {
             return;
         }
         keys.sort_unstable();
-        // After an error each record is read on first use, which reports the error only if the record is needed.
+        // Ignore a prefetch error: each record is then read on first use, so the error is reported only if the record
+        // is needed.
         let values = read(&keys).unwrap_or_default();
         records.reserve(values.len());
         records.extend(keys.into_iter().zip(values.into_iter().map(|value| CachedRecord { value, is_changed: false })));
@@ -72,7 +75,7 @@ impl<K: Copy + Ord + Hash, V: Clone> RecordCache<K, V> {
         self.0.get_mut().insert(key, CachedRecord { value, is_changed: true });
     }
 
-    /// Forgets all records, also the changed ones.
+    /// Empties the cache, discarding any changes.
     pub(crate) fn clear(&mut self) {
         self.0.get_mut().clear();
     }
@@ -86,12 +89,13 @@ impl<K: Copy + Ord + Hash, V: Clone> RecordCache<K, V> {
         self.0.borrow().get(key).is_some_and(|cached| cached.is_changed)
     }
 
-    /// The number of changed records whose new value passes a test.
+    /// The number of changed records whose new value satisfies `passes`.
     pub(crate) fn count_changed(&self, passes: impl Fn(&Option<V>) -> bool) -> usize {
         self.0.borrow().values().filter(|cached| cached.is_changed && passes(&cached.value)).count()
     }
 
-    /// Sorts a large cache by key. A table sorts small batches in its buffer, but inserts a large batch as it comes.
+    /// Sorts the cache by key if it is large. The table sorts small write batches itself, but inserts a large batch in
+    /// the order given.
     pub(crate) fn sorted_if_large(mut self) -> Self {
         if self.len() >= SORTED_MIN {
             self.0.get_mut().sort_unstable_keys();
@@ -124,7 +128,7 @@ impl<K: Copy + Ord + Hash, V: Clone> RecordCache<K, V> {
     }
 }
 
-/// With fewer records, a batched lookup gains nothing.
+/// The minimum number of records to prefetch. With fewer, a batched lookup is no faster than separate ones.
 const LOOKED_AHEAD_MIN: usize = 4;
 
 const SORTED_MIN: usize = 8_192;

@@ -1,4 +1,4 @@
-//! Reading the state and its rows from one view of the table.
+//! Reads the catalog's state and records from one consistent view of the table.
 
 use blockraft_blocks::Multihash;
 use serde::de::DeserializeOwned;
@@ -16,11 +16,11 @@ use crate::storage::row::{BlockRecord, StorageSlot};
 use crate::storage::state_record::StateRecord;
 use blockraft_table::table::{KeyRange, Pair, ReadError, View};
 
-/// Why a row could not be read.
+/// Why a catalog record could not be read.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum ReadRowError {
-    /// A row is damaged.
+    /// A block's record is damaged.
     #[error("the catalog record of block {multihash} is damaged")]
     Row {
         /// The block.
@@ -38,14 +38,14 @@ pub enum ReadRowError {
         #[source]
         source: DecodeRecordError,
     },
-    /// The key of a row or a `BlockRefs` record contains no valid multihash.
+    /// The key of a `BlockRecord` or a `BlockRefs` record contains no valid multihash.
     #[error("a key in the catalog's table is damaged")]
     Key {
         /// The reason.
         #[source]
         source: DecodeRecordError,
     },
-    /// No entry was applied yet.
+    /// The catalog hasn't applied any log entry yet.
     #[error("the catalog has no state yet")]
     NoState,
     /// The state record is damaged.
@@ -62,7 +62,7 @@ pub enum ReadRowError {
         #[source]
         source: DecodeRecordError,
     },
-    /// A record of the bucket is damaged.
+    /// A tiered storage record is damaged.
     #[error("a catalog record about the bucket is damaged")]
     Bucket {
         /// The reason.
@@ -78,7 +78,8 @@ pub enum ReadRowError {
     },
 }
 
-/// The state in `view`, if one exists yet, and the keys of its rows.
+/// Reads the catalog's state record from `view`, if it exists yet. Also returns the key space of the active storage
+/// slot.
 pub(crate) fn moment_of(view: &dyn View, group: KeySpace) -> Result<(Option<StateRecord>, KeySpace), ReadRowError> {
     let record = view.get(&group.state()).map_err(|source| ReadRowError::Table { source })?;
     let record = record.map(|record| StateRecord::decode(&record)).transpose();
@@ -86,7 +87,7 @@ pub(crate) fn moment_of(view: &dyn View, group: KeySpace) -> Result<(Option<Stat
     Ok((record, group.in_slot(record.map_or(StorageSlot::First, |record| record.slot))))
 }
 
-/// At most `limit` rows whose multihashes sort after `after`.
+/// Reads up to `limit` block records whose multihashes sort after `after`.
 pub(crate) fn rows_in(
     view: &dyn View,
     keys: KeySpace,
@@ -113,13 +114,13 @@ pub(crate) fn row_in(
     decode_row(multihash, record)
 }
 
-/// As [`row_in`], for each block.
+/// Reads the records of several blocks; the batched form of [`row_in`].
 pub(crate) fn rows_of(
     view: &dyn View,
     keys: KeySpace,
     multihashes: &[Multihash],
 ) -> Result<Vec<Option<BlockRecord>>, ReadRowError> {
-    // Most reads ask for one block, and the lists below would only cost them allocations.
+    // Fast path: most reads are for a single block, which doesn't need the key lists allocated below.
     if let [multihash] = multihashes {
         return Ok(vec![row_in(view, keys, multihash)?]);
     }
@@ -137,7 +138,7 @@ fn decode_row(multihash: &Multihash, record: Option<Vec<u8>>) -> Result<Option<B
     row.map_err(|source| ReadRowError::Row { multihash: *multihash, source })
 }
 
-/// At most `limit` `BlockRefs` records of blocks after `after`, up to `last` if given.
+/// Reads up to `limit` `BlockRefs` records whose multihashes sort after `after`, up to and including `last` if given.
 pub(crate) fn scan_block_refs<'a>(
     view: &dyn View,
     keys: KeySpace,
@@ -180,7 +181,7 @@ pub(crate) fn links_in(
     links.map_err(|source| ReadRowError::BlockRefs { multihash: dag_node.multihash, source })
 }
 
-/// As [`block_refs_in`], for each block.
+/// Reads the `BlockRefs` of several blocks; the batched form of [`block_refs_in`].
 pub(crate) fn block_refs_of(
     view: &dyn View,
     keys: KeySpace,
@@ -192,7 +193,7 @@ pub(crate) fn block_refs_of(
     records_of(view, multihashes, |multihash| keys.block_refs(multihash), decode)
 }
 
-/// As [`links_in`], for each DAG node.
+/// Reads the links of several DAG nodes; the batched form of [`links_in`].
 pub(crate) fn links_of(
     view: &dyn View,
     keys: KeySpace,
@@ -204,7 +205,7 @@ pub(crate) fn links_of(
     records_of(view, dag_nodes, |dag_node| keys.links(dag_node), decode)
 }
 
-/// The record for each of `names`, read in one batch.
+/// Reads and decodes one record for each item of `names`, in a single batched lookup.
 pub(crate) fn records_of<N, R>(
     view: &dyn View,
     names: &[N],
@@ -217,7 +218,7 @@ pub(crate) fn records_of<N, R>(
     names.iter().zip(records).map(|(name, record)| record.map(|record| decode(name, &record)).transpose()).collect()
 }
 
-/// The links of a DAG node, or the missing part.
+/// Reads the links of a DAG node, or reports whether its block or its links are missing.
 pub(crate) fn link_lookup_in(
     view: &dyn View,
     keys: KeySpace,
@@ -241,7 +242,7 @@ pub(crate) fn record_in<R: DeserializeOwned>(view: &dyn View, key: &[u8]) -> Res
     record.map(|record| decode(&record)).transpose().map_err(|source| ReadRowError::Pin { source })
 }
 
-/// As [`record_in`], for a record of the bucket.
+/// Like [`record_in`], but reports a decoding failure as a damaged tiered storage record.
 pub(crate) fn cold_record_in<R: DeserializeOwned>(view: &dyn View, key: &[u8]) -> Result<Option<R>, ReadRowError> {
     let record = view.get(key).map_err(|source| ReadRowError::Table { source })?;
     record.map(|record| decode(&record)).transpose().map_err(|source| ReadRowError::Bucket { source })

@@ -1,4 +1,4 @@
-//! Making the catalog durable while entries are applied.
+//! Flushes the catalog to durable storage, concurrently with the application of log entries.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ pub struct CatalogFlusher<T: Table> {
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum CatalogFlushError {
-    /// The table failed. The catalog stops: no entry is applied until the catalog is reopened.
+    /// Flushing the table failed. The catalog stops: no entry is applied until the catalog is reopened.
     #[error("flushing the catalog up to entry {position}")]
     Failed {
         /// The last entry that the flush should have made durable.
@@ -43,7 +43,7 @@ impl<T: Table> CatalogFlusher<T> {
     /// As far as the catalog is concerned, the log may be compacted up to this position.
     ///
     /// # Errors
-    /// The table failed, now or before.
+    /// This flush or an earlier one failed.
     pub fn flush(&self) -> Result<Position, CatalogFlushError> {
         if self.shared.flush_failed() {
             return Err(CatalogFlushError::Stopped);

@@ -4,12 +4,12 @@
 //!
 //! | letter | value | rest of the key |
 //! |---|---|---|
-//! | `s` | the state, which names the active slot | |
+//! | `s` | the state, which selects the active slot | |
 //! | `m` | the configuration, unless it is the initial one | |
 //! | `n` | the manifest of the inactive slot, if the slot holds a complete snapshot | |
 //! | `i` | the position of the installed snapshot, until an entry is applied | |
 //! | `#` | the member's journal of changed records | the last entry of a batch |
-//! | `r`, `R` | rows | the multihash |
+//! | `r`, `R` | block records (rows) | the multihash |
 //! | `b`, `B` | `BlockRefs` records | the multihash |
 //! | `l`, `L` | links | the multihash, and the codec as u64 BE |
 //! | `c`, `C` | sessions of clients | their ids |
@@ -46,14 +46,14 @@ use crate::storage::record::DecodeRecordError;
 use crate::storage::row::StorageSlot;
 use crate::tiering::command_position::CommandPosition;
 
-/// The keys of one group in one slot.
+/// Builds the table keys for one Raft group's catalog in one `StorageSlot`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct KeySpace {
     group: GroupId,
     slot: StorageSlot,
 }
 
-/// The kinds of records in a slot.
+/// The kinds of catalog records. Each kind has its own key range in each `StorageSlot`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RecordKind {
     Rows,
@@ -109,12 +109,12 @@ impl KeySpace {
         [&self.under(JOURNAL)[..], &index.0.to_be_bytes()].concat()
     }
 
-    /// The first possible key of a kind.
+    /// The inclusive start of the key range for one kind of record.
     pub(crate) fn first(self, kind: RecordKind) -> Vec<u8> {
         self.under(kind.letter(self.slot))
     }
 
-    /// The key after all records of a kind.
+    /// The exclusive end of the key range for one kind of record.
     pub(crate) fn end(self, kind: RecordKind) -> Vec<u8> {
         self.under(kind.letter(self.slot) + 1)
     }
@@ -123,7 +123,7 @@ impl KeySpace {
         self.of_block(RecordKind::Rows, multihash)
     }
 
-    /// As [`row`](Self::row), for each block.
+    /// Builds the keys of several block records; the batched form of [`row`](Self::row).
     pub(crate) fn rows(self, multihashes: &[Multihash]) -> KeyList {
         let prefix = self.first(RecordKind::Rows);
         let mut keys = KeyList::with_capacity(multihashes.len());
@@ -143,7 +143,7 @@ impl KeySpace {
         self.of_dag_node(RecordKind::Shares, dag_node)
     }
 
-    /// The key prefix of a DAG node's referrers.
+    /// The key prefix of the separately stored parents and pins that refer to a DAG node.
     pub(crate) fn referrers_of(self, dag_node: &DagNodeId) -> Vec<u8> {
         self.of_dag_node(RecordKind::Referrers, dag_node)
     }
@@ -154,15 +154,15 @@ impl KeySpace {
         key
     }
 
-    /// The first key that comes after every row, or `BlockRefs` record, with a multihash up to `multihash`: no valid
-    /// multihash is a prefix of another.
+    /// The smallest key after the `kind` record of `multihash`, for continuing a scan. Appending a zero byte skips no
+    /// record, because no valid multihash is a prefix of another.
     pub(crate) fn behind(self, kind: RecordKind, multihash: &Multihash) -> Vec<u8> {
         let mut key = self.of_block(kind, multihash);
         key.push(0);
         key
     }
 
-    /// The block whose row or `BlockRefs` record has the key `key`.
+    /// Extracts the multihash from the key of a `BlockRecord` or a `BlockRefs` record.
     pub(crate) fn multihash(self, kind: RecordKind, key: &[u8]) -> Result<Multihash, DecodeRecordError> {
         let bytes = key.strip_prefix(self.first(kind).as_slice()).unwrap_or_default();
         Multihash::from_bytes(bytes).map_err(|source| DecodeRecordError::Key { source })
@@ -229,7 +229,7 @@ impl KeySpace {
             PinMode::Recursive => 1,
         });
         key.extend_from_slice(name.as_str().as_bytes());
-        // No name has the byte 0xff, since names are UTF-8.
+        // The separator 0xff is unambiguous, because the pin name before it is UTF-8 and can't contain that byte.
         key.extend_from_slice(match version {
             None => &[],
             Some(CidVersion::V0) => &[0xff, 0],
@@ -238,7 +238,7 @@ impl KeySpace {
         key
     }
 
-    /// The key prefix of one part of a pin's frontier.
+    /// The key prefix of one of a pin's work queues.
     pub(crate) fn frontier_of(self, id: &PinId, part: PinFrontierPart) -> Vec<u8> {
         let mut key = self.of_command(RecordKind::Frontiers, id.opened, id.number);
         key.push(match part {
@@ -268,12 +268,12 @@ impl KeySpace {
         Ok(DagNodeId { multihash, codec: Codec(u64::from_be_bytes(*codec)) })
     }
 
-    /// The key prefix of gradual pins that hold a block.
+    /// The key prefix of all per-pin records (`RecordKind::Holds`) that protect a block.
     pub(crate) fn holds_of(self, multihash: &Multihash) -> Vec<u8> {
         self.of_block(RecordKind::Holds, multihash)
     }
 
-    /// The key prefix of one pin's holds on a block.
+    /// The key prefix of the records with which one pin protects a block, one per codec.
     pub(crate) fn holds_by(self, multihash: &Multihash, id: &PinId) -> Vec<u8> {
         let mut key = self.holds_of(multihash);
         key.extend_from_slice(&id.opened.0.to_be_bytes());
@@ -287,7 +287,7 @@ impl KeySpace {
         key
     }
 
-    /// The pin and the codec in the key of a hold.
+    /// Extracts the pin id and the codec from the key of a `RecordKind::Holds` record.
     pub(crate) fn holder(self, multihash: &Multihash, key: &[u8]) -> Result<(PinId, Codec), DecodeRecordError> {
         let holder = key.strip_prefix(self.holds_of(multihash).as_slice());
         let holder = holder.and_then(|holder| {
@@ -299,7 +299,7 @@ impl KeySpace {
         holder.ok_or(DecodeRecordError::Pin)
     }
 
-    /// The key of a reference, and the key prefix of all references with longer names.
+    /// The key of the reference `name`. It is also the key prefix of all references whose names begin with `name`.
     pub(crate) fn reference(self, name: &str) -> Vec<u8> {
         let mut key = self.first(RecordKind::References);
         key.extend_from_slice(name.as_bytes());
@@ -312,8 +312,8 @@ impl KeySpace {
         name.ok_or(DecodeRecordError::Pin)
     }
 
-    /// The key prefix of the ledger records with a tag. Tags are lower-case letters for owners, upper-case letters for
-    /// lifetimes, and digits for indexes.
+    /// The key prefix of the `RecordKind::Ledger` records with this tag. Tags are lower-case letters for owners,
+    /// upper-case letters for pin lifetimes, and digits for the pin index.
     pub(crate) fn ledger(self, tag: u8) -> Vec<u8> {
         let mut key = self.first(RecordKind::Ledger);
         key.push(tag);
@@ -328,7 +328,7 @@ impl KeySpace {
         self.of_block(RecordKind::Locations, multihash)
     }
 
-    /// The key prefix of the blocks in a pack, or in the queue.
+    /// The key prefix of the records that list the blocks in a pack, or in the upload queue for `None`.
     pub(crate) fn contents_of(self, pack: Option<CommandPosition>) -> Vec<u8> {
         [&self.first(RecordKind::Contents)[..], &pack.unwrap_or(CommandPosition::ZERO).0.to_be_bytes()].concat()
     }
@@ -360,7 +360,7 @@ impl KeySpace {
 }
 
 impl RecordKind {
-    /// All kinds, rows first.
+    /// All record kinds, starting with the block records.
     pub(crate) const ALL: [Self; 18] = [
         Self::Rows,
         Self::BlockRefs,
@@ -382,7 +382,7 @@ impl RecordKind {
         Self::Ledger,
     ];
 
-    /// The letter of the kind in snapshots, whatever the slot.
+    /// The letter that identifies this record kind in snapshots, regardless of the storage slot.
     pub(crate) const fn name(self) -> u8 {
         self.letter(StorageSlot::First)
     }
@@ -421,5 +421,6 @@ const NEXT: u8 = b'n';
 const JOURNAL: u8 = b'#';
 const INSTALLED: u8 = b'i';
 
-/// The length of a key with the group, the letter, the longest multihash and a codec.
+/// The size in bytes of a key made of the group id, the kind letter, the longest multihash and a codec. Used to
+/// preallocate keys.
 const KEY_BYTES_MAX: usize = 4 + 1 + 66 + 8;

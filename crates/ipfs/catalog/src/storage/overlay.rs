@@ -18,7 +18,7 @@ impl RecordOverlay {
         }
     }
 
-    /// The record, if it was set on top of the view.
+    /// The pending value for `key`, without reading the table; `None` if the record is unchanged or removed.
     pub(crate) fn changed(&self, key: &[u8]) -> Option<Vec<u8>> {
         self.changed.get(key).cloned().flatten()
     }
@@ -36,7 +36,7 @@ impl RecordOverlay {
         self.changed.insert(key, None);
     }
 
-    /// The first records of a range, at most `limit`.
+    /// Reads up to `limit` records of a key range, merging the pending changes with `view`.
     pub(crate) fn scan(&self, view: &dyn View, range: KeyRange<'_>, limit: usize) -> Result<Vec<Pair>, ReadError> {
         let KeyRange { first, end } = range;
         if end <= first || limit == 0 {
@@ -64,7 +64,8 @@ impl RecordOverlay {
         Ok(found)
     }
 
-    /// As [`scan`](Self::scan), among the records that were set on top of the view. The range must not be reversed.
+    /// Like [`scan`](Self::scan), but returns only pending writes and doesn't read the table. The range must not be
+    /// reversed.
     pub(crate) fn scan_changed(&self, KeyRange { first, end }: KeyRange<'_>, limit: usize) -> Vec<Pair> {
         let changed =
             self.changed.range::<[u8], _>((core::ops::Bound::Included(first), core::ops::Bound::Excluded(end)));

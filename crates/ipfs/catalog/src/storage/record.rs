@@ -16,7 +16,7 @@ pub enum DecodeRecordError {
     /// The record is empty: even the version is missing.
     #[error("a catalog record is empty")]
     Empty,
-    /// This release does not read the version of the record.
+    /// The record has a format version that this release doesn't support.
     #[error("version {found} of the catalog's records is not supported, only version {supported} is")]
     Version {
         /// The version of the record.
@@ -24,20 +24,20 @@ pub enum DecodeRecordError {
         /// The version that this release reads.
         supported: u8,
     },
-    /// The record can't be read.
+    /// The record's value can't be deserialized.
     #[error("reading a record of the catalog")]
     Malformed {
         /// The error of postcard.
         #[source]
         source: DeserializerError<UnexpectedEnd, Infallible>,
     },
-    /// The record continues after its value.
+    /// The record has trailing bytes after its value.
     #[error("{bytes} trailing bytes after a catalog record")]
     Trailing {
         /// The number of surplus bytes.
         bytes: usize,
     },
-    /// The key of a row does not end in a multihash.
+    /// The key of a block's record does not end in a valid multihash.
     #[error("a key in the catalog's table is not a valid multihash")]
     Key {
         /// The reason.
@@ -47,7 +47,7 @@ pub enum DecodeRecordError {
     /// The record of a block's links and pins contradicts itself.
     #[error("corrupt link or pin record")]
     BlockRefs,
-    /// The table has more imports than a catalog keeps, or the key of an import is malformed.
+    /// The table contains more than the maximum number of open imports, or the key of an import is malformed.
     #[error("corrupt import record")]
     Import,
     /// The record of a gradual pin contradicts itself, or its key is malformed.
@@ -56,7 +56,7 @@ pub enum DecodeRecordError {
     /// The record of a session contradicts itself, or its key is malformed.
     #[error("corrupt session record")]
     Session,
-    /// A record of the bucket contradicts itself, or its key is malformed.
+    /// A tiered storage record is inconsistent, or its key is malformed.
     #[error("corrupt bucket record")]
     Bucket,
 }
@@ -97,5 +97,6 @@ pub(crate) fn decode_as<'de, T: Deserialize<'de>>(supported: u8, record: &'de [u
 
 const RECORD_VERSION: u8 = 1;
 
-/// Enough capacity for a row or a shared hold, the most frequent records.
+/// The initial buffer size for encoding a record: enough for a `BlockRecord` or a `DagNodeHoldRecord`, the most
+/// frequent kinds.
 const USUAL_BYTES: usize = 64;

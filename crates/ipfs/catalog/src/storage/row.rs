@@ -5,17 +5,17 @@ use serde::{Deserialize, Serialize};
 
 use crate::storage::record::{DecodeRecordError, decode, encode};
 
-/// The record of a visible block.
+/// The catalog's record of a stored block, also called its row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct BlockRecord {
     /// The block's length in bytes.
     pub length: u32,
-    /// The position of the entry whose put made the block visible, or of a later entry that
-    /// [renewed](crate::imports) the row.
+    /// The position of the entry that added the block to the catalog, or of a later entry that
+    /// [renewed](crate::imports) it. Garbage collection measures the block's age from here.
     pub created: Position,
 }
 
-/// The last applied entry of a catalog, and the totals at this position.
+/// The last log entry that a catalog has applied, and the number and size of its blocks at that position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct CatalogState {
     /// The position of the last applied entry.

@@ -1,4 +1,4 @@
-//! The set of blocks that have rows at one moment.
+//! A point-in-time view of which blocks are in the catalog.
 
 use blockraft_blocks::Multihash;
 
@@ -7,9 +7,10 @@ use crate::storage::keys::KeySpace;
 use crate::storage::row::StorageSlot;
 use blockraft_table::table::View;
 
-/// The multihashes in a catalog's rows at one moment, unaffected by later entries.
+/// A point-in-time view of which blocks are in a catalog, unaffected by later entries.
 ///
-/// While a `CatalogMultihashView` exists, the table can't reclaim the space of replaced rows, so drop the value soon.
+/// While a `CatalogMultihashView` exists, the table can't reclaim the space of overwritten records, so drop the value
+/// soon.
 pub struct CatalogMultihashView<'a> {
     view: Box<dyn View + 'a>,
     group: KeySpace,
@@ -20,8 +21,8 @@ impl<'a> CatalogMultihashView<'a> {
         Self { view, group }
     }
 
-    /// For each block, whether a row for it existed at that moment, in the current state or in a snapshot in the other
-    /// slot, so that its payload is needed.
+    /// For each block, whether its payload is needed: whether the block was in the catalog, or in a snapshot in the
+    /// inactive storage slot, when this view was taken.
     ///
     /// # Errors
     /// The table is damaged or can't be read; never because a block is absent.

@@ -1,4 +1,4 @@
-//! The table and the progress of a catalog, shared by the catalog, its readers and its flushers.
+//! The state that a catalog shares with its readers and flushers: the table, and the applied and flushed positions.
 
 use core::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Weak;
@@ -17,15 +17,17 @@ use parking_lot::{Mutex, MutexGuard};
 pub(crate) struct SharedCatalog<T> {
     table: T,
     progress: Mutex<ApplyProgress>,
-    /// The entry that opened the newest open import; 0 if no rows have to be renewed for imports.
+    /// The index of the entry that opened the newest open import; 0 if no open import needs the age of existing blocks
+    /// to be reset.
     ///
-    /// Never lower than in the state that the table shows.
+    /// Never lower than the value implied by the table's current contents.
     newest_import: AtomicU64,
-    /// The entry with the first `CollectOlder`; 0 until then. Set before the entry becomes visible in the table.
+    /// The index of the entry with the first `CollectOlder`; 0 until then. Set before that entry's changes are written
+    /// to the table.
     collects_since: AtomicU64,
     pin_changes: Mutex<PinChanges>,
     underflows: AtomicU64,
-    /// The snapshots that were installed since the catalog was opened.
+    /// The number of snapshots installed since the catalog was opened.
     installs: AtomicU64,
     on_audit: Mutex<Option<Weak<dyn Fn() + Send + Sync>>>,
 }
@@ -47,7 +49,7 @@ enum FlushHealth {
 }
 
 impl<T: Table> SharedCatalog<T> {
-    /// For a freshly opened table, whose content was read from storage and is therefore durable.
+    /// Creates the shared state for a freshly opened table. Its content was read from storage, so it counts as flushed.
     pub(crate) fn new(table: T, applied: CatalogState, slot: StorageSlot) -> Self {
         let pin_limits = PinLimits::FORMAT;
         let flushed = applied.position;
@@ -72,46 +74,50 @@ impl<T: Table> SharedCatalog<T> {
         self.progress().applied
     }
 
-    /// Called after the table shows `applied`, so that a reader who learns the position finds the entry.
+    /// Publishes the new applied state. Call it after writing the table, so that a reader who sees the position also
+    /// sees the entry's changes.
     pub(crate) fn advance(&self, applied: CatalogState) {
         let progress = &mut *self.progress();
         assert!(progress.applied.position.index < applied.position.index, "entries are applied once, in order");
         progress.applied = applied;
     }
 
-    /// The entry that opened the newest open import. A reader calls this method after reading rows.
+    /// The index of the entry that opened the newest open import. Call it after reading block records, so that the
+    /// result is at least as recent as they are.
     pub(crate) fn newest_import(&self) -> LogIndex {
         LogIndex(self.newest_import.load(Ordering::SeqCst))
     }
 
-    /// Called before the table shows a state with this newest import.
+    /// Raises `newest_import` to at least `newest`. Call it before writing the corresponding state to the table.
     pub(crate) fn expect_import(&self, newest: Option<LogIndex>) {
         self.newest_import.fetch_max(newest.unwrap_or(LogIndex::ZERO).0, Ordering::SeqCst);
     }
 
-    /// Called after the table shows a state with this newest import.
+    /// Sets `newest_import`, which may lower it. Call it after writing the corresponding state to the table.
     pub(crate) fn set_import(&self, newest: Option<LogIndex>) {
         self.newest_import.store(newest.unwrap_or(LogIndex::ZERO).0, Ordering::SeqCst);
     }
 
-    /// The entry with the first `CollectOlder`. A reader calls this method after reading rows.
+    /// The index of the entry with the first `CollectOlder`. Call it after reading block records, so that the result is
+    /// at least as recent as they are.
     pub(crate) fn collects_since(&self) -> Option<LogIndex> {
         Some(LogIndex(self.collects_since.load(Ordering::SeqCst))).filter(|since| *since != LogIndex::ZERO)
     }
 
-    /// Called before the first `CollectOlder` becomes visible in the table.
+    /// Records the index of the first `CollectOlder`. Call it before writing that entry's changes to the table.
     pub(crate) fn set_collects_since(&self, since: Option<LogIndex>) {
         self.collects_since.store(since.unwrap_or(LogIndex::ZERO).0, Ordering::SeqCst);
     }
 
-    /// Called after the table shows the changes.
+    /// Publishes the ids of changed pins to polling readers. Call it after writing the changes to the table.
     pub(crate) fn change_pins(&self, pins: &[PinId]) {
         if !pins.is_empty() {
             self.pin_changes.lock().add(pins);
         }
     }
 
-    /// A reader calls this method before reading the pins.
+    /// Returns the pins that changed since the cursor `seen`. Call it before reading the pins, so that no change is
+    /// missed.
     pub(crate) fn changed_pins(&self, seen: Option<u64>) -> ChangedPins {
         self.pin_changes.lock().since(seen)
     }
@@ -148,7 +154,7 @@ impl<T: Table> SharedCatalog<T> {
         self.progress().slot
     }
 
-    /// Called after the table shows the snapshot in `slot`, durably.
+    /// Publishes the state of an installed snapshot. Call it after the table has durably switched to `slot`.
     pub(crate) fn install(&self, applied: CatalogState, slot: StorageSlot) {
         self.pin_changes.lock().forget();
         let progress = &mut *self.progress();
@@ -181,7 +187,8 @@ impl<T: Table> SharedCatalog<T> {
     }
 
     fn progress(&self) -> MutexGuard<'_, ApplyProgress> {
-        // Progress consists of plain values, each assigned at once: still valid if an assertion failed under the lock.
+        // A panic under this lock, such as a failed assertion, leaves `ApplyProgress` valid: it consists of plain
+        // values that are each assigned in one step.
         self.progress.lock()
     }
 }

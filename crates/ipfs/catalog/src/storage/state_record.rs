@@ -7,7 +7,7 @@ use blockraft_types::ChainDigest;
 use crate::storage::record::{DecodeRecordError, decode, decode_as, encode_as};
 use crate::storage::row::{CatalogState, StorageSlot};
 
-/// The value under the state's key in the table.
+/// The table record that stores the catalog's applied position, totals and active storage slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct StateRecord {
     /// The chain digest before the first entry: identifies cluster, group and bootstrap members.
@@ -34,10 +34,10 @@ impl StateRecord {
     }
 }
 
-/// The version in which the record is written.
+/// The format version with which this release writes the state record.
 const STATE_VERSION: u8 = 6;
 
-/// All versions from this one on have the same layout.
+/// The first state record version that includes the storage slot. All later versions have the same layout.
 const FIRST_VERSION_WITH_SLOT: u8 = 2;
 
 const VERSION_WITHOUT_SLOT: u8 = 1;

@@ -15,115 +15,129 @@ use crate::tiering::tier::{BackfillProgress, Report};
 /// The outcome is [`ColdDone`](crate::DagOutcome::ColdDone) or [`ColdRefused`](crate::DagOutcome::ColdRefused).
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct TieringCommand {
-    /// The id of the bucket's [attachment](crate::tiering::BucketTier::id). Commands for another attachment are
-    /// refused.
+    /// The [attachment id](crate::tiering::BucketTier::id) of the bucket that the command is for. The command is
+    /// refused if the cluster's bucket has a different id.
     pub tier: u64,
     /// The change.
     pub change: TieringChange,
 }
 
-/// A change of a bucket's records. The order of the variants is part of the format: new variants come last.
+/// A change to the catalog's tiered storage records. The order of the variants is part of the format: new variants come
+/// last.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum TieringChange {
-    /// Ask the members to test their access to a bucket, unless a bucket is already in use.
+    /// Propose the bucket at this address, which asks the members to test their access to it. Refused if a bucket is
+    /// already in use.
     Propose(Label),
-    /// Record a member's response to the command `.0`.
+    /// Record a member's report on the bucket, in response to the proposal, detachment or move that began at position
+    /// `.0`.
     Report(CommandPosition, Report),
-    /// Use the bucket that the command `.0` proposed, or began to detach.
+    /// Start using the bucket proposed at position `.0`, or cancel the detachment or move that began there.
     Attach(CommandPosition),
-    /// Ask the members to fetch all blocks back.
+    /// Start detaching the bucket, which asks the members to download all blocks from it.
     BeginDetach,
-    /// Forget the bucket that the command `.0` proposed, or began to detach.
+    /// Drop the bucket's pack and location records, which withdraws the proposal or completes the detachment that began
+    /// at position `.0`.
     Detach(CommandPosition),
-    /// Queue blocks that were stored before the bucket was attached.
+    /// Queue blocks for packing that were stored before the bucket was attached, and record the progress of that
+    /// backfill.
     Enqueue(Names, BackfillProgress),
-    /// Open a pack, before its upload. The position of this command is the pack's id.
+    /// Create the record of a new pack before uploading it. The position of this command is the pack's id.
     Reserve {
-        /// The uploader's random number.
+        /// A random number chosen by the uploader, which is part of the pack's object key.
         nonce: u32,
-        /// The length of the object.
+        /// The size of the pack's object in bytes.
         length: u32,
-        /// The blocks in the object.
+        /// The number and total size of the blocks in the pack.
         written: BlockTotals,
-        /// The position at which the blocks were seen to be visible. The command is rejected if a purge was requested
-        /// since.
+        /// The log position at which the uploader saw the blocks in the catalog. The command is rejected if a purge was
+        /// requested since.
         seen: CommandPosition,
-        /// Seconds since 1970.
+        /// The pack's creation time, in seconds since 1970.
         time: u64,
     },
-    /// Record the locations of visible blocks in an open pack, which has been verified by reading it back.
+    /// Record that these blocks are stored in the open pack `.0`, which has been verified by reading it back. Blocks
+    /// that were deleted meanwhile are skipped.
     Locate(CommandPosition, BlockOffsets),
-    /// Close a pack.
+    /// Seal a pack, so that no more blocks can be assigned to it.
     Seal(CommandPosition),
-    /// Record that a pack is missing or wrong.
+    /// Record that a pack's object is missing or corrupt.
     MarkDamaged(CommandPosition),
-    /// Record that a pack was read in full at the time `.1`.
+    /// Record that the pack `.0` was verified by reading it in full at the time `.1`, in seconds since 1970.
     MarkChecked(CommandPosition, u64),
-    /// Allow the removal of a sealed pack that neither a block nor a checkpoint needs, from the time `.1` on.
+    /// Mark the sealed pack `.0` for deletion as of the time `.1`. Refused if a block or a checkpoint still needs the
+    /// pack.
     Condemn(CommandPosition, u64),
-    /// Drop the record of a condemned pack.
+    /// Drop the record of a pack that is marked for deletion.
     Forget(CommandPosition),
-    /// Ask for a checkpoint of the present state or a later one.
+    /// Request a checkpoint (a copy of the catalog in the bucket) of the current state or a later one.
     WantCheckpoint,
-    /// Begin a checkpoint with this time, which keeps all packs from being removed. The position of this command is the
-    /// checkpoint's id.
+    /// Begin a checkpoint with this timestamp. While it is open, no pack that it may need can be removed. The position
+    /// of this command is the checkpoint's id.
     BeginCheckpoint(u64),
     /// Record that the checkpoint `.0` is stored except for its manifest, and needs no pack after `.1`.
     CompleteCheckpoint(CommandPosition, CommandPosition),
     /// Record that the manifest of a checkpoint is stored.
     PublishCheckpoint(CommandPosition),
-    /// Allow the removal of a checkpoint that is open, or older than a published one.
+    /// Mark a checkpoint for deletion. Refused unless it is unfinished, or a newer checkpoint has been published.
     DropCheckpoint(CommandPosition),
-    /// Forget a dropped checkpoint, so that it no longer keeps packs from being removed.
+    /// Remove the record of a checkpoint that is marked for deletion, so that it no longer keeps packs from being
+    /// removed.
     ForgetCheckpoint(CommandPosition),
-    /// Ask for the removal of all bytes of deleted blocks. Rejected until former epochs have been adopted.
+    /// Request a purge, which erases all data of deleted blocks from the bucket. Rejected while there are earlier
+    /// epochs whose objects the cluster hasn't adopted.
     WantPurge,
     /// Record the completion of the purge that the command `.0` requested.
     EndPurge(CommandPosition),
-    /// Record that all missing packs are marked, as of this epoch.
+    /// Record that the pack records were compared with the bucket in this epoch, and that all missing packs are marked
+    /// as damaged.
     Surveyed(ClusterHistoryEpoch),
-    /// Take over the objects of former epochs.
+    /// Take ownership of the objects written in earlier epochs, so that the cluster may delete them and rely on them
+    /// for eviction.
     Adopt,
-    /// Begin an epoch in the S3 prefix of another cluster. Only a restore applies this change, before the first pack.
+    /// Take over the S3 prefix of another cluster, starting a new epoch. Only a restore applies this change, before any
+    /// pack is recorded.
     TakeOver {
-        /// The name of the prefix.
+        /// The name of the S3 prefix to take over.
         folder: Label,
-        /// The name of the new marker.
+        /// The name of the marker object that identifies this cluster as the prefix's new user.
         holder: Label,
         /// The new epoch.
         epoch: ClusterHistoryEpoch,
         /// The epochs that have objects under the prefix.
         former: Vec<ClusterHistoryEpoch>,
-        /// The time of the last checkpoint or restore point that was begun under the prefix.
+        /// The time of the last checkpoint or restore point that was begun under the prefix, in seconds since 1970.
         time: u64,
     },
-    /// Open a pack that already exists under the prefix. Only a restore applies this change.
+    /// Create the record of a pack that already exists under a taken-over S3 prefix. Only a restore applies this
+    /// change.
     Inherit {
-        /// The id in the object's key. Refused unless the id is unused, and earlier than this command.
+        /// The pack id in the object's key. The command is refused unless the id is unused, and lower than this
+        /// command's position.
         id: CommandPosition,
-        /// The epoch in that key.
+        /// The epoch in the pack's object key.
         epoch: ClusterHistoryEpoch,
-        /// The random number in that key.
+        /// The random number in the pack's object key.
         nonce: u32,
-        /// The length of the object.
+        /// The size of the pack's object in bytes.
         length: u32,
-        /// The blocks in the object.
+        /// The number and total size of the blocks in the pack.
         written: BlockTotals,
-        /// Seconds since 1970.
+        /// The time to record as the pack's last verification, in seconds since 1970.
         time: u64,
     },
-    /// Stop all changes of packs and checkpoints, and ask the members to check a copy of the prefix. `Attach` cancels
-    /// that.
+    /// Start moving to a copy of the S3 prefix: freeze packs and checkpoints, and ask the members to check the copy.
+    /// `Attach` cancels the move.
     BeginMove {
         /// The name of the prefix, which is the same in the copy.
         folder: Label,
-        /// The attachment id after the move.
+        /// The value of `BucketTier::id` after the move.
         id: u64,
         /// The bucket and the prefix of the copy.
         address: Label,
     },
-    /// Use the copy that the command `.0` named.
+    /// Complete the move that began at position `.0`, switching to the copy of the S3 prefix.
     EndMove(CommandPosition),
     /// Change the record of the restore points. Available from batch version 7.
     History(RestorePointHistoryChange),
@@ -135,7 +149,7 @@ pub enum TieringChange {
 pub struct BlockOffsets(pub(crate) Vec<(Multihash, u32)>);
 
 impl BlockOffsets {
-    /// The blocks, in lists of at most [`NAMES_MAX`].
+    /// Splits the blocks into lists of at most [`NAMES_MAX`].
     pub fn lists(blocks: &[(Multihash, u32)]) -> impl Iterator<Item = Self> {
         blocks.chunks(NAMES_MAX).map(|blocks| Self(blocks.to_vec()))
     }

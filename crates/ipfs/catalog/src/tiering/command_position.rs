@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 pub struct CommandPosition(pub u64);
 
 impl CommandPosition {
-    /// Before all commands.
+    /// The position before all commands.
     pub const ZERO: Self = Self(0);
 
     /// The position of command `number`, counted from 0, in the entry at `index`.
@@ -24,12 +24,12 @@ impl CommandPosition {
         Self::of(index, (1 << NUMBER_BITS) - 1)
     }
 
-    /// The entry of the command.
+    /// The index of the log entry that contains the command.
     #[must_use]
     pub const fn index(self) -> LogIndex {
         LogIndex(self.0 >> NUMBER_BITS)
     }
 }
 
-/// Enough for the 4,096 commands of a batch.
+/// The number of low bits that store the command's number within its entry: enough for the 4,096 commands of a batch.
 const NUMBER_BITS: u32 = 12;

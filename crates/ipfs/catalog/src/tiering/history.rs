@@ -1,4 +1,4 @@
-//! The restore points of a cluster: states in the bucket between its checkpoints.
+//! Restore points: catalog states saved in the bucket between full checkpoints, for point-in-time recovery.
 
 use blockraft_types::NodeId;
 use serde::{Deserialize, Serialize};
@@ -9,15 +9,15 @@ use crate::tiering::pack::PackRecord;
 /// The catalog's summary of all restore points. The individual points are listed only in the bucket.
 ///
 /// Points and checkpoints are identified by their times, which are unique. The *base* of a point is the time of the
-/// full checkpoint that its increments build on. No point has an older base than an earlier point.
+/// full checkpoint that its increments build on. Bases never decrease from one point to the next.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct RestorePointHistory {
-    /// The oldest point that is retained. Its `stamp` is the end of its state.
+    /// The oldest restore point that is retained. Its `stamp` is the last command that its state includes.
     pub oldest: RestorePoint,
-    /// The newest point with a manifest; all zero before the first.
+    /// The newest restore point whose manifest is stored in the bucket; all zero until there is one.
     pub newest: RestorePoint,
-    /// The last point that was begun.
+    /// The restore point that was started most recently, which may not be stored yet.
     pub begun: RestorePoint,
     /// The last command that requested a restore point.
     pub wanted: CommandPosition,
@@ -29,9 +29,9 @@ pub struct RestorePointHistory {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct RestorePoint {
-    /// The point reflects all commands up to this one.
+    /// The restore point includes all commands up to this position.
     pub stamp: CommandPosition,
-    /// Seconds since 1970.
+    /// The time of the restore point, in seconds since 1970.
     pub time: u64,
     /// The time of the full checkpoint on which the point builds.
     pub base: u64,
@@ -41,16 +41,16 @@ pub struct RestorePoint {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum RestorePointHistoryChange {
-    /// Start keeping restore points, and the members' journals of changed records.
+    /// Enable restore points, which also makes each member keep a journal of changed catalog records.
     Keep,
     /// Request a restore point of the current state or a later one.
     Want,
-    /// Begin a point at the time `.0`, with the base `.1`.
+    /// Begin a restore point at the time `.0`, as an increment over the full checkpoint with the time `.1`.
     Begin(u64, u64),
-    /// Begin a point with the state of the published checkpoint `.0`, whose base is `.1`. Refused if a later checkpoint
-    /// or point was begun.
+    /// Begin a restore point that reuses the state of the published checkpoint `.0`, and builds on the full checkpoint
+    /// with the time `.1`. Refused if a later checkpoint or restore point was begun.
     Share(CommandPosition, u64),
-    /// Record that the manifest of the begun point is stored.
+    /// Record that the manifest of the restore point begun at this position is stored in the bucket.
     Publish(CommandPosition),
     /// Expire all restore points before this one.
     Expire(RestorePoint),
@@ -59,7 +59,7 @@ pub enum RestorePointHistoryChange {
 }
 
 impl RestorePoint {
-    /// A restore point from its fields.
+    /// Creates a restore point.
     #[must_use]
     pub const fn new(stamp: CommandPosition, time: u64, base: u64) -> Self {
         Self { stamp, time, base }
@@ -67,7 +67,8 @@ impl RestorePoint {
 }
 
 impl RestorePointHistory {
-    /// Whether a point may need a pack that has no live block. Once false, the result stays false.
+    /// Whether a retained restore point may still need `pack`, which must contain no current blocks. Once false, the
+    /// result stays false.
     #[must_use]
     pub fn holds(&self, pack: &PackRecord) -> bool {
         pack.is_verified && self.oldest.stamp < pack.changed
@@ -86,5 +87,6 @@ impl RestorePointHistory {
     }
 }
 
-/// The most stopping voters that are recorded. That is enough to break the quorum of twice as many voters.
+/// The maximum number of voters recorded as stopping. That many are enough to cause quorum loss in a cluster with twice
+/// as many voters.
 const STOPPING_MAX: usize = 16;

@@ -11,27 +11,27 @@ use crate::storage::keys::{KeySpace, RecordKind};
 use crate::storage::record::{DecodeRecordError, decode};
 use crate::tiering::command_position::CommandPosition;
 
-/// Where a visible block is kept.
+/// Where tiered storage keeps a block's payload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TierLocation {
-    /// On every member, until the block is written to a pack.
+    /// The block is waiting to be packed, and every member keeps a local copy.
     Queued {
-        /// The command that put the block.
+        /// The position of the command that put the block, which determines its place in the upload queue.
         order: CommandPosition,
     },
     /// In a pack that has been verified by reading it back.
     Packed {
         /// The pack.
         pack: CommandPosition,
-        /// The offset of the block's bytes.
+        /// The byte offset of the block within the pack.
         offset: u32,
-        /// The last entry that put the block or first located it in a pack. A member keeps its copy while its log has
-        /// this entry.
+        /// The last entry that put the block or first assigned it to a pack. A member keeps its local copy until this
+        /// entry is compacted out of its log.
         needed: LogIndex,
     },
 }
 
-/// A block in the queue or in a pack.
+/// A block in the tiered storage upload queue or in a pack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct TieredBlock {
@@ -39,14 +39,14 @@ pub struct TieredBlock {
     pub name: Multihash,
     /// The length of the block.
     pub length: u32,
-    /// The pack; `None` in the queue.
+    /// The id of the block's pack; `None` while the block is waiting to be packed.
     pub pack: Option<CommandPosition>,
     /// The offset in the pack, or the position in the queue.
     pub at: u64,
 }
 
 impl TierLocation {
-    /// The block `name` at this location.
+    /// Combines this location with a block's multihash and length.
     #[must_use]
     pub const fn of(self, name: Multihash, length: u32) -> TieredBlock {
         match self {
@@ -57,7 +57,7 @@ impl TierLocation {
 }
 
 impl TieredBlock {
-    /// The key of the record that is sorted by location.
+    /// The block's key in the index that is sorted by pack and offset, or by position in the upload queue.
     pub(crate) fn key(&self, keys: KeySpace) -> Vec<u8> {
         [&keys.contents_of(self.pack)[..], &self.at.to_be_bytes(), self.name.as_bytes()].concat()
     }

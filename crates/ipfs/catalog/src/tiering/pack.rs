@@ -11,27 +11,27 @@ use crate::tiering::command_position::CommandPosition;
 pub struct PackRecord {
     /// The pack's id: the position of the command that reserved it.
     pub id: CommandPosition,
-    /// The epoch of the reservation.
+    /// The cluster epoch in which the pack was created, which is part of the object's key.
     pub epoch: ClusterHistoryEpoch,
     /// The uploader's random number, which is part of the object's key.
     pub nonce: u32,
-    /// The length of the object.
+    /// The size of the pack's object in bytes.
     pub length: u32,
-    /// The blocks in the object.
+    /// The number and total size of all blocks written to the pack.
     pub written: BlockTotals,
-    /// The blocks that are currently located in this pack.
+    /// The number and total size of the blocks whose current location is this pack.
     pub live: BlockTotals,
     /// The pack's lifecycle state.
     pub state: PackState,
     /// The last command that sealed the pack or removed a block from it.
     pub changed: CommandPosition,
-    /// Since when the object may hold bytes of deleted blocks.
+    /// The log position since which the pack may contain data of deleted blocks; `None` if it contains none.
     pub dead_since: Option<CommandPosition>,
-    /// Whether the object was read back. Otherwise the upload is under way, or was abandoned.
+    /// Whether the pack was verified by reading it back. Otherwise its upload is in progress, or was abandoned.
     pub is_verified: bool,
-    /// Whether the object was found missing or wrong.
+    /// Whether the pack's object was found to be missing or corrupt.
     pub is_damaged: bool,
-    /// When the object was last read whole, in seconds since 1970.
+    /// When the pack was last verified by reading it in full, in seconds since 1970.
     pub checked: u64,
 }
 
@@ -44,12 +44,12 @@ pub enum PackState {
     Sealed,
     /// No block or checkpoint needs the object, so it may be deleted.
     Condemned {
-        /// The time from which the pack is condemned, in seconds since 1970.
+        /// When the pack was marked for deletion, in seconds since 1970.
         time: u64,
     },
 }
 
-/// Identifies one line of a cluster's history. A forced recovery begins a new epoch, and each epoch deletes only its
+/// Identifies one branch of a cluster's history. A forced recovery begins a new epoch, and each epoch deletes only its
 /// own objects.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ClusterHistoryEpoch(pub u32);
@@ -72,7 +72,7 @@ impl PackRecord {
 }
 
 impl BlockTotals {
-    /// Counts a block.
+    /// Adds one block of `length` bytes to the totals.
     pub fn add(&mut self, length: u32) {
         self.blocks += 1;
         self.bytes += u64::from(length);

@@ -4,14 +4,16 @@ use serde::{Deserialize, Serialize};
 
 use crate::pins::label::Label;
 
-/// A cluster's S3 prefix after a takeover, or from the start of a move.
+/// Identifies the S3 prefix that a cluster uses after taking it over from another cluster, or after starting to move to
+/// a copy of it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct BucketPrefixClaim {
     /// The name of the prefix.
     pub folder: Label,
-    /// The name of the cluster's marker, if the prefix was taken over.
+    /// The name of the marker object that identifies this cluster as the prefix's user. Set only after a takeover.
     pub holder: Option<Label>,
-    /// During a move: the next [attachment](crate::tiering::BucketTier::id), and its address.
+    /// While the prefix is being moved: the [attachment id](crate::tiering::BucketTier::id) and the address of the
+    /// destination.
     pub destination: Option<(u64, Label)>,
 }

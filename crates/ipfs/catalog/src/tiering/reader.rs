@@ -1,4 +1,5 @@
-//! Reading the records of a bucket. Every call fails only as [`CatalogReader::visible`] does.
+//! Reads the catalog's tiered storage records. All methods fail only for the same reasons as
+//! [`CatalogReader::visible`].
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
@@ -24,14 +25,14 @@ use crate::transfer::snapshot::{CatalogExport, SnapshotExportRow};
 pub struct PackedBlock {
     /// The pack.
     pub pack: PackRecord,
-    /// The offset of the block's bytes.
+    /// The byte offset of the block within the pack.
     pub offset: u32,
     /// The length of the block.
     pub length: u32,
 }
 
 impl<T: Table> CatalogReader<T> {
-    /// The record of the bucket, if the log ever named one.
+    /// Reads the record of the cluster's bucket; `None` if no bucket was ever proposed.
     pub fn tier(&self) -> Result<ValueAtLogPosition<Option<BucketTier>>, ReadRowError> {
         self.record(|keys| keys.first(RecordKind::Tier))
     }
@@ -41,7 +42,7 @@ impl<T: Table> CatalogReader<T> {
         self.record(|keys| keys.pack(id))
     }
 
-    /// The location of a block.
+    /// Reads a block's location in tiered storage, if it has one.
     pub fn location(&self, name: &Multihash) -> Result<ValueAtLogPosition<Option<TierLocation>>, ReadRowError> {
         self.record(|keys| keys.location(name))
     }
@@ -57,7 +58,7 @@ impl<T: Table> CatalogReader<T> {
         records.into_iter().map(|record| record.map(location).transpose()).collect()
     }
 
-    /// The pack and the range of a block, if it is in a pack.
+    /// Reads the pack that contains a block, with the block's offset and length; `None` if the block isn't packed.
     pub fn located(&self, name: &Multihash) -> Result<Option<PackedBlock>, ReadRowError> {
         let view = self.view();
         let (view, (_, keys)) = (view.as_ref(), self.moment(view.as_ref())?);
@@ -68,7 +69,7 @@ impl<T: Table> CatalogReader<T> {
         Ok(found.map(|(pack, row)| PackedBlock { pack, offset, length: row.length }))
     }
 
-    /// The next packs after `after`, oldest first. `limit` is at most [`LIST_LIMIT_MAX`].
+    /// Lists up to `limit` packs with ids after `after`, oldest first. `limit` is capped at [`LIST_LIMIT_MAX`].
     pub fn packs(&self, after: CommandPosition, limit: usize) -> Result<Vec<PackRecord>, ReadRowError> {
         let view = self.view();
         let (_, keys) = self.moment(view.as_ref())?;
@@ -77,7 +78,8 @@ impl<T: Table> CatalogReader<T> {
         pairs.iter().map(|(_, pack)| decode(pack).map_err(|source| ReadRowError::Bucket { source })).collect()
     }
 
-    /// The next blocks of a pack, or of the queue for `None`: at most [`LIST_LIMIT_MAX`], and none at the end.
+    /// Lists up to [`LIST_LIMIT_MAX`] blocks after `after` in a pack, or in the upload queue if `pack` is `None`. An
+    /// empty result ends the listing.
     pub fn contents(
         &self,
         pack: Option<CommandPosition>,
@@ -88,9 +90,11 @@ impl<T: Table> CatalogReader<T> {
         Ok(ValueAtLogPosition { position, value: contents_in(view.as_ref(), keys, pack, after)? })
     }
 
-    /// For each block that may be evicted, the entry that must first be compacted out of the log.
+    /// For each block, the log entry that must be compacted before the local copy may be evicted; `None` if it may not
+    /// be evicted.
     ///
-    /// Such a block is in a [trusted](BucketTier::trusts) pack, and a snapshot in the other slot doesn't need its bytes.
+    /// A block is evictable if it is in a [trusted](BucketTier::trusts) pack, and no snapshot in the inactive storage
+    /// slot needs its payload.
     pub fn evictable(&self, names: &[Multihash]) -> Result<Vec<Option<LogIndex>>, ReadRowError> {
         let view = self.view();
         let (view, (_, keys)) = (view.as_ref(), self.moment(view.as_ref())?);
@@ -128,7 +132,8 @@ impl CatalogExport<'_> {
         Ok(())
     }
 
-    /// The next blocks that wait for a pack: at most [`LIST_LIMIT_MAX`], and none at the end.
+    /// Lists up to [`LIST_LIMIT_MAX`] blocks after `after` that are waiting to be packed. An empty result ends the
+    /// listing.
     ///
     /// # Errors
     /// The table is damaged or can't be read.
@@ -141,7 +146,8 @@ fn is_trusted(view: &dyn View, keys: KeySpace, tier: &BucketTier, pack: CommandP
     Ok(cold_record_in(view, &keys.pack(pack))?.is_some_and(|pack| tier.trusts(&pack)))
 }
 
-/// Whether the slot has a row of the block, and a member that installs the slot must have the bytes.
+/// Whether the snapshot stored under `keys` contains the block outside any pack, so that a member needs the payload to
+/// install that snapshot.
 fn snapshot_needs(view: &dyn View, keys: KeySpace, name: &Multihash) -> Result<bool, ReadRowError> {
     if row_in(view, keys, name)?.is_none() {
         return Ok(false);

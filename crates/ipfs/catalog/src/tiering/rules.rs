@@ -28,14 +28,16 @@ impl TieringRecordOverlay {
         Ok(if self.carry_out(dag, command)? { DagOutcome::ColdDone { stamp } } else { DagOutcome::ColdRefused })
     }
 
-    /// A new member may have none of the blocks, so a detachment asks all members again.
+    /// Handles a membership change. If the bucket is being detached, all members must report again, because a new
+    /// member may have none of the blocks.
     pub(crate) fn members_changed(&mut self) {
         if let Some(tier) = self.tier.as_mut().filter(|tier| tier.phase == TierPhase::Detaching) {
             tier.ask_anew(TierPhase::Detaching, self.now);
         }
     }
 
-    /// Begins an epoch at the entry of a forced recovery, whose digest is `chain`.
+    /// Starts a new `ClusterHistoryEpoch` after a forced recovery. Its id is derived from `chain`, the digest of the
+    /// recovery's log entry.
     pub(crate) fn begin_epoch(&mut self, chain: ChainDigest) {
         let Some(tier) = self.tier.as_mut().filter(|tier| tier.is_in_use()) else { return };
         let [a, b, c, d, ..] = *chain.as_bytes();
@@ -75,7 +77,8 @@ impl TieringRecordOverlay {
                     .destination = Some((id, address));
             }
             (TieringChange::EndMove(since), TierPhase::Attached) if since == tier.since => {
-                // With the new id, commands from background tasks that still write to the old prefix are rejected.
+                // Switch to the destination's id, so that commands from background tasks that still write to the old S3
+                // prefix are rejected.
                 let Some(moved) = tier.moved() else { return Ok(false) };
                 *tier = BucketTier { is_in_doubt: true, checkpoint_wanted: now, ..moved };
                 tier.reports.iter_mut().for_each(|report| report.trouble = None);
@@ -174,7 +177,8 @@ impl TieringRecordOverlay {
         Ok(())
     }
 
-    /// Moves the blocks that are still visible into an open pack.
+    /// Assigns blocks to the open pack `id`, skipping those that were deleted meanwhile. Returns false if there is no
+    /// such open pack.
     fn locate(
         &mut self,
         dag: &DagRecordOverlay<'_>,
@@ -190,7 +194,8 @@ impl TieringRecordOverlay {
             let needed = match location {
                 Some(TierLocation::Packed { pack, .. }) if pack == id => continue,
                 Some(TierLocation::Packed { needed, .. }) => {
-                    // The old pack can be deleted only after a newer checkpoint.
+                    // The block is moving out of another pack, which can be deleted only once a newer checkpoint
+                    // exists.
                     self.outdate_checkpoints();
                     needed
                 }
@@ -250,7 +255,8 @@ impl PackRecord {
         if self.state != PackState::Open {
             return self;
         }
-        // A written block that isn't located in this pack may have been deleted before the reservation.
+        // If some written blocks weren't assigned to this pack, they may have been deleted even before it was reserved.
+        // So assume that it has contained deleted data from the start.
         let dead_since = (self.live != self.written).then_some(self.id);
         Self { state: PackState::Sealed, changed: now, dead_since, ..self }
     }
@@ -291,7 +297,8 @@ impl BucketTier {
                 checkpoint.state = Published;
             }
             TieringChange::DropCheckpoint(begun) => {
-                // The manifest of a complete checkpoint may arrive at any time, and must not be the newest then.
+                // Drop a complete or published checkpoint only if a newer one is published. A delayed manifest upload
+                // could otherwise make the dropped checkpoint the newest in the bucket.
                 let has_successor = self.published().any(|other| begun < other.begun);
                 let states: &[_] = if has_successor { &[Open, Complete, Published, Dropped] } else { &[Open, Dropped] };
                 let Some(checkpoint) = self.checkpoint(begun, states) else { return false };

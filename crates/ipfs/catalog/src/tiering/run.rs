@@ -14,14 +14,15 @@ use crate::tiering::location::TierLocation;
 use crate::tiering::pack::PackRecord;
 use crate::tiering::tier::BucketTier;
 
-/// The records of a bucket on top of a view of the table. Every method keeps the totals correct.
+/// Pending changes to the tiered storage records, layered over a view of the catalog's table. Every method keeps the
+/// totals in `BucketTier` correct.
 pub(crate) struct TieringRecordOverlay {
     keys: KeySpace,
     pub(super) tier: Option<BucketTier>,
     /// The position of the current command.
     pub(super) now: CommandPosition,
     records: RecordOverlay,
-    /// Whether the locations and packs in the view have been deleted.
+    /// Whether all stored location and pack records are to be deleted, so that lookups must ignore the table.
     is_wiped: bool,
     pub(crate) underflows: UnderflowCount,
 }
@@ -38,26 +39,27 @@ impl TieringRecordOverlay {
         }
     }
 
-    /// Prepares for a command.
+    /// Sets the log position of the command that is about to be applied.
     pub(crate) const fn begin(&mut self, now: CommandPosition) {
         self.now = now;
     }
 
-    /// Marks the checkpoints as outdated, because the current command may change what a checkpoint would hold.
+    /// Marks the checkpoints as outdated, because the current command may change what a new checkpoint would contain.
     pub(crate) const fn outdate_checkpoints(&mut self) {
         if let Some(tier) = &mut self.tier {
             tier.changed = self.now;
         }
     }
 
-    /// Records that a put has made a block visible.
+    /// Queues a newly added block for packing, if a bucket is in use.
     pub(crate) fn created(&mut self, name: Multihash, length: u32) {
         if self.is_in_use() {
             self.enqueue(name, length, self.now);
         }
     }
 
-    /// Records that an entry has put a block that was already visible. The members need their copies for that entry.
+    /// Handles a put of a block that is already in the catalog. If the block is packed, members must keep their local
+    /// copies until this entry is compacted.
     pub(crate) fn put_again(&mut self, view: &dyn View, name: &Multihash) -> Result<(), ReadRowError> {
         if let Some(TierLocation::Packed { pack, offset, .. }) = self.location(view, name)? {
             self.records.set(
@@ -110,7 +112,8 @@ impl TieringRecordOverlay {
         self.set_location(name, length, TierLocation::Queued { order });
     }
 
-    /// Writes both records of a location. The caller counts the block.
+    /// Writes a block's location under both its keys: by multihash, and by pack or queue position. The caller must
+    /// update the totals.
     pub(super) fn set_location(&mut self, name: Multihash, length: u32, location: TierLocation) {
         self.records.set(self.keys.location(&name), encode(&location));
         self.records.set(location.of(name, length).key(self.keys), encode(&length));
@@ -144,7 +147,7 @@ impl TieringRecordOverlay {
         }
     }
 
-    /// Replaces the tier, and removes all locations and packs.
+    /// Replaces the bucket's record with `tier`, and removes all location and pack records.
     pub(super) fn wipe(&mut self, tier: BucketTier) {
         self.tier = Some(tier);
         self.records = RecordOverlay::default();
@@ -161,7 +164,7 @@ impl TieringRecordOverlay {
         }
     }
 
-    /// The tier after the last entry, and the changes to write.
+    /// Returns the bucket's updated record, and the changes to write to the table.
     pub(crate) fn finish(self) -> (Option<BucketTier>, Vec<Change>) {
         let Self { keys, tier, records, is_wiped, .. } = self;
         let wiped = [RecordKind::Packs, RecordKind::Locations, RecordKind::Contents].into_iter().filter(|_| is_wiped);

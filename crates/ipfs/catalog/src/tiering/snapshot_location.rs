@@ -4,21 +4,22 @@
 //!  3 to 5 u8 | location, in postcard | the block refs, if any
 //! ```
 //!
-//! Encoded `BlockRefs` begin with 1 or 2, so the first byte shows whether a row has a location.
+//! Encoded `BlockRefs` begin with 1 or 2, so the first byte shows whether a snapshot record has a location.
 
 use bytes::Bytes;
 
 use crate::storage::record::{DecodeRecordError, encode_as};
 use crate::tiering::location::TierLocation;
 
-/// Whether the receiver of a row with these [block refs](crate::SnapshotExportRow::block_refs) may do without the block's
-/// bytes.
+/// Whether the block with these encoded [block refs](crate::SnapshotExportRow::block_refs) is in a pack, so that a
+/// snapshot's receiver needn't fetch its payload.
 #[must_use]
 pub fn is_left_in_bucket(block_refs: &[u8]) -> bool {
     matches!(block_refs.first(), Some(&(LEFT_VERSION | KEPT_VERSION)))
 }
 
-/// Whether the receiver may even drop a copy that it has.
+/// Whether the block with these encoded block refs is in a trusted pack, so that a snapshot's receiver may even drop
+/// its local copy.
 #[must_use]
 pub fn is_safe_in_bucket(block_refs: &[u8]) -> bool {
     block_refs.first() == Some(&LEFT_VERSION)
@@ -32,8 +33,8 @@ pub fn without_location(block_refs: &[u8]) -> Result<&[u8], DecodeRecordError> {
     split(block_refs).map(|(_, block_refs)| block_refs)
 }
 
-/// Prepends `location` to the encoded block refs. `is_trusted` says whether the location's pack
-/// [replaces](crate::tiering::BucketTier::trusts) local copies.
+/// Prepends `location` to the encoded block refs. `is_trusted` says whether the location's pack [may
+/// replace](crate::tiering::BucketTier::trusts) local copies.
 pub(crate) fn join(location: TierLocation, is_trusted: bool, block_refs: &[u8]) -> Bytes {
     let version = match location {
         TierLocation::Queued { .. } => FETCHED_VERSION,
@@ -50,11 +51,12 @@ pub(crate) fn split(block_refs: &[u8]) -> Result<(Option<TierLocation>, &[u8]), 
     Ok((Some(location), block_refs))
 }
 
-/// The receiver needs the block's bytes.
+/// The version byte for a block that isn't packed yet, so the snapshot's receiver must fetch its payload.
 const FETCHED_VERSION: u8 = 3;
 
-/// The bucket has the block's bytes.
+/// The version byte for a block in a trusted pack, so the snapshot's receiver needs no local copy.
 const LEFT_VERSION: u8 = 4;
 
-/// The bucket should have the block's bytes, but a copy may be the last good one, or is about to be needed.
+/// The version byte for a block in an untrusted pack. The snapshot's receiver needn't fetch the payload, but must keep
+/// an existing copy, which may be the last good one or be needed soon.
 const KEPT_VERSION: u8 = 5;

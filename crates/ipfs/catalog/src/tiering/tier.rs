@@ -14,29 +14,31 @@ use crate::tiering::prefix_claim::BucketPrefixClaim;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct BucketTier {
-    /// A random id for this attachment of the bucket, which is part of the name of its prefix.
+    /// A random id that is chosen each time a bucket is attached, and is part of the name of the cluster's S3 prefix.
     pub id: u64,
     /// The bucket and the prefix, as the operator wrote them.
     pub address: Label,
     /// Whether the bucket is in use.
     pub phase: TierPhase,
-    /// The command that the reports respond to.
+    /// The position of the command that last asked the members to report on the bucket. Reports for any other position
+    /// are refused.
     pub since: CommandPosition,
-    /// The members' responses, oldest first.
+    /// Each member's latest report on the bucket, oldest first.
     pub reports: Vec<Report>,
     /// The progress of queueing the blocks that were stored before the bucket was attached.
     pub backfill: BackfillProgress,
-    /// The present epoch.
+    /// The cluster's current epoch, in which new packs and checkpoints are written.
     pub epoch: ClusterHistoryEpoch,
-    /// Earlier epochs, whose objects another history may still use. Each ended in a forced recovery or a takeover.
+    /// Earlier epochs whose objects may still be in use by another branch of the cluster's history. Each ended in a
+    /// forced recovery or a takeover.
     pub former: Vec<ClusterHistoryEpoch>,
-    /// Earlier epochs that an operator declared ended.
+    /// Earlier epochs that an operator has declared finished, so that this cluster now owns their objects.
     pub adopted: Vec<ClusterHistoryEpoch>,
-    /// Whether the packs have yet to be compared with the bucket, after a forced recovery.
+    /// Whether the pack records have yet to be compared with the bucket's contents, after a forced recovery or a move.
     pub is_in_doubt: bool,
-    /// The blocks that wait for a pack.
+    /// The number and total size of the blocks that are waiting to be packed.
     pub queued: BlockTotals,
-    /// The blocks in packs.
+    /// The number and total size of the blocks in packs.
     pub packed: BlockTotals,
     /// The number of packs.
     pub packs: u64,
@@ -48,13 +50,13 @@ pub struct BucketTier {
     pub checkpoints: Vec<Checkpoint>,
     /// The time of the last checkpoint or restore point that was begun.
     pub checkpoint_time: u64,
-    /// The last request for a checkpoint.
+    /// The position of the last command that requested a checkpoint.
     pub checkpoint_wanted: CommandPosition,
-    /// The last command that outdated the checkpoints.
+    /// The position of the last command whose changes call for a new checkpoint.
     pub changed: CommandPosition,
-    /// The last request for a purge.
+    /// The position of the last command that requested a purge of deleted data.
     pub purge_wanted: CommandPosition,
-    /// The last request for a purge that is done.
+    /// The position of the last purge request that has been completed.
     pub purged: CommandPosition,
     /// The restore points, from [`Upkeep`](crate::ClusterVersion::Upkeep) on.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "trailing", default)]
@@ -73,7 +75,7 @@ pub enum TierPhase {
     Probing,
     /// Blocks are packed, and may be evicted.
     Attached,
-    /// The members fetch all blocks back.
+    /// The members are downloading all blocks from the bucket, so that the cluster can stop using it.
     Detaching,
     /// The bucket isn't used.
     Detached,
@@ -84,21 +86,22 @@ pub enum TierPhase {
 pub struct Report {
     /// The member.
     pub node: NodeId,
-    /// Whether the member has used the bucket; while the bucket is being detached, whether the member has all blocks.
+    /// Whether the member has accessed the bucket successfully. While the bucket is being detached, whether the member
+    /// has a local copy of every block.
     pub is_ready: bool,
-    /// The member's present failure.
+    /// A description of the member's current problem with the bucket, if any.
     pub trouble: Option<Label>,
 }
 
 /// The progress of queueing the blocks that were stored before the bucket was attached.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum BackfillProgress {
-    /// None of them.
+    /// No existing block has been queued for packing yet.
     #[default]
     Start,
-    /// The blocks up to this multihash.
+    /// The existing blocks up to and including this multihash have been queued for packing.
     Through(Multihash),
-    /// All of them.
+    /// All existing blocks have been queued for packing.
     Done,
 }
 
@@ -108,9 +111,9 @@ pub enum BackfillProgress {
 pub struct Checkpoint {
     /// The command that began the checkpoint.
     pub begun: CommandPosition,
-    /// No later pack holds a block of the checkpoint.
+    /// The highest id of a pack that may contain a block of the checkpoint.
     pub through: CommandPosition,
-    /// Seconds since 1970; greater than in any earlier checkpoint.
+    /// The checkpoint's time in seconds since 1970; greater than that of any earlier checkpoint.
     pub time: u64,
     /// The epoch of the checkpoint.
     pub epoch: ClusterHistoryEpoch,
@@ -121,13 +124,13 @@ pub struct Checkpoint {
 /// The lifecycle of a checkpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CheckpointState {
-    /// Blocks and catalog are being stored.
+    /// The checkpoint's blocks and its copy of the catalog are being uploaded.
     Open,
-    /// The manifest may be written.
+    /// Everything except the checkpoint's manifest is stored, so the manifest may be written.
     Complete,
     /// The manifest is stored.
     Published,
-    /// The manifest and the catalog may be removed.
+    /// The checkpoint is marked for deletion: its manifest and its copy of the catalog may be removed.
     Dropped,
 }
 
@@ -144,32 +147,34 @@ impl BucketTier {
         epoch == self.epoch || self.adopted.contains(&epoch)
     }
 
-    /// Whether the pack may replace local copies: it has no known damage, and no other history may remove it.
+    /// Whether members may rely on the pack and evict their local copies: it has no known damage, and no other branch
+    /// of the cluster's history may delete it.
     #[must_use]
     pub fn trusts(&self, pack: &PackRecord) -> bool {
         self.phase == TierPhase::Attached && !self.is_in_doubt && !pack.is_damaged && self.owns(pack.epoch)
     }
 
-    /// Whether the pack came with a takeover, and awaits its adoption. No background task copies such a pack while it
-    /// is intact.
+    /// Whether the pack was inherited when this cluster took over another cluster's S3 prefix, and hasn't been adopted
+    /// yet. Background tasks don't copy such a pack unless it is damaged.
     #[must_use]
     pub fn borrows(&self, pack: &PackRecord) -> bool {
         self.holder().is_some() && !self.owns(pack.epoch)
     }
 
-    /// The name of the cluster's marker, if the prefix was taken over.
+    /// The name of the marker object that identifies this cluster as the user of its S3 prefix. Set only after a
+    /// takeover.
     #[must_use]
     pub fn holder(&self) -> Option<&Label> {
         self.tenure.as_ref()?.holder.as_ref()
     }
 
-    /// Whether packs and checkpoints are frozen for a move.
+    /// Whether the cluster is moving to a copy of its S3 prefix, during which packs and checkpoints are frozen.
     #[must_use]
     pub fn is_moving(&self) -> bool {
         self.tenure.as_ref().is_some_and(|tenure| tenure.destination.is_some())
     }
 
-    /// During a move: the record with the id and the address of the copy.
+    /// While the S3 prefix is being moved, returns this record with the destination's id and address; otherwise `None`.
     #[must_use]
     pub fn moved(&self) -> Option<Self> {
         let mut tenure = self.tenure.clone()?;
@@ -194,7 +199,8 @@ impl BucketTier {
         self.checkpoints.iter().filter(|checkpoint| checkpoint.state == CheckpointState::Published)
     }
 
-    /// Whether a checkpoint may need a pack that has no live block. No checkpoint needs a pack that was never read back.
+    /// Whether a checkpoint may still need `pack`, which must contain no current blocks. No checkpoint needs a pack
+    /// that was never verified.
     #[must_use]
     pub fn holds(&self, pack: &PackRecord) -> bool {
         let may_need = |checkpoint: &Checkpoint| pack.id <= checkpoint.through && checkpoint.begun < pack.changed;
@@ -208,20 +214,22 @@ impl BucketTier {
         checkpoint.max(self.history.map(|history| history.newest.stamp)).unwrap_or_default()
     }
 
-    /// Whether a purge waits for the removal of the pack.
+    /// Whether a pending purge requires this pack to be removed, because it contains data that was deleted before the
+    /// purge was requested.
     #[must_use]
     pub fn purges(&self, pack: &PackRecord) -> bool {
         self.purged < self.purge_wanted && pack.dead_since.is_some_and(|since| since < self.purge_wanted)
     }
 }
 
-/// Reads a field of a record that may end before the field.
+/// Deserializes an optional trailing field, returning `None` for a record that ends before the field.
 #[expect(clippy::unnecessary_wraps, reason = "serde asks for this signature")]
 fn trailing<'de, D: Deserializer<'de>, T: Deserialize<'de>>(record: D) -> Result<Option<T>, D::Error> {
     Ok(Option::deserialize(record).unwrap_or_default())
 }
 
-/// The maximum number of reports. The oldest report is dropped first, and a member repeats a report that is missing.
+/// The maximum number of member reports kept. The oldest is dropped first, and a member sends its report again if it is
+/// missing.
 pub(crate) const REPORTS_MAX: usize = 64;
 
 /// The maximum number of checkpoints in any state.

@@ -1,7 +1,7 @@
 //! A catalog as a sequence of pages, for backups.
 //!
-//! A dump has the state, then the rows, then the records of pins, references and owners. Unlike a snapshot, a dump
-//! omits cluster-specific state: members, sessions, open imports and the bucket.
+//! A dump contains the `CatalogState`, then the block records, then the records of pins, references and owners. Unlike
+//! a snapshot, a dump omits cluster-specific state: members, sessions, open imports and the bucket.
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
@@ -39,7 +39,8 @@ pub(crate) enum DumpPageContent {
     State(CatalogState),
     Rows(Vec<SnapshotExportRow>),
     Records(Vec<PinRecord>),
-    /// The names of changed records, each with its value unless it was removed. Only increments have such pages.
+    /// The keys of changed records, each with its new value, or `None` if it was removed. Only incremental dumps have
+    /// such pages.
     Changes(Vec<(Bytes, Option<Bytes>)>),
 }
 
@@ -56,9 +57,9 @@ enum StoredPageContent<'a> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct DumpedPin {
-    /// The root, as it was pinned.
+    /// The pin's root, with the CID version under which it was pinned.
     pub root: PinRoot,
-    /// Whether the pin holds the DAG below the root.
+    /// Whether the pin is direct or recursive.
     pub mode: PinMode,
     /// The name; empty without one.
     pub name: Label,
@@ -92,7 +93,7 @@ impl CatalogExport<'_> {
                     (DumpPageContent::Rows(page.rows), Some(next))
                 }),
                 DumpCursor::Records(after) => self.pins(after.as_deref(), LIST_LIMIT_MAX).map(|mut page| {
-                    // The records of a bucket come last.
+                    // Dumps omit the tiered storage records. They come last, so end the dump at the first one.
                     let tier = page.records.iter().position(|record| *record.name == [RecordKind::Tier.name()]);
                     page.records.truncate(tier.unwrap_or(usize::MAX));
                     let next = page.next.filter(|_| tier.is_none());
@@ -108,7 +109,7 @@ impl CatalogExport<'_> {
 }
 
 impl DumpPage {
-    /// The bytes of the page, which every later release reads.
+    /// Encodes the page in a format that every later release can read.
     #[must_use]
     pub fn encode(&self) -> Bytes {
         let stored = match &self.0 {
@@ -148,13 +149,13 @@ impl DumpPage {
         }))
     }
 
-    /// The position and the totals of the dump, which the first page has.
+    /// The dumped catalog's log position and totals; `None` except on the first page.
     #[must_use]
     pub const fn state(&self) -> Option<CatalogState> {
         if let DumpPageContent::State(state) = self.0 { Some(state) } else { None }
     }
 
-    /// The rows on this page. All rows of a dump are in the order of their multihashes.
+    /// The block records on this page. They are sorted by multihash across the entire dump.
     #[must_use]
     pub fn rows(&self) -> &[SnapshotExportRow] {
         if let DumpPageContent::Rows(rows) = &self.0 { rows } else { &[] }
@@ -214,7 +215,7 @@ pub struct DumpImporter<T: Table> {
 }
 
 impl<T: Table> DumpImporter<T> {
-    /// Writes through the importer of a catalog that has applied no entry.
+    /// Wraps the snapshot importer of an empty catalog, one that has applied no entry.
     #[must_use]
     pub const fn new(importer: SnapshotImporter<T>) -> Self {
         Self { importer, state: None, has_all_rows: false }
@@ -240,10 +241,11 @@ impl<T: Table> DumpImporter<T> {
         }
     }
 
-    /// Seals the snapshot under the new cluster's `chain`, without the references whose names begin with one of
-    /// `left_out`, or that are valid only in the old cluster. Returns the state to [install](crate::Catalog::install).
+    /// Finishes the snapshot with the new cluster's chain digest `chain`, and removes the references whose names begin
+    /// with one of `left_out`, or that are valid only in the old cluster. Returns the state to
+    /// [install](crate::Catalog::install).
     ///
-    /// The position stays that of the dump, since the ages of rows and the ids of pins are log indexes.
+    /// The snapshot keeps the dump's log position, because the ages of blocks and the ids of pins are log indexes.
     ///
     /// # Errors
     /// Pages are missing; see [`SnapshotImportError`].

@@ -1,4 +1,5 @@
-//! Increments over a dump: the records that changed since an earlier state, in the order of a dump.
+//! Incremental dumps, or increments: the catalog records that changed since an earlier state, in the same order as in a
+//! full dump.
 
 use core::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -17,14 +18,14 @@ use crate::transfer::journal::{self, rank};
 use crate::transfer::pin_records::{PAGE_BYTES_MAX, PinRecord};
 use crate::transfer::snapshot::{CatalogExport, SnapshotExportRow};
 
-/// Produces the pages of a full dump by merging *layers*: a dump, and the increments over it. Holds a page of each
-/// layer.
+/// Produces the pages of a full dump by merging *layers*: a dump, and the increments over it. Keeps one page of each
+/// layer in memory.
 #[derive(Debug)]
 pub struct DumpMerger {
     layers: Vec<VecDeque<(RankedKey, Option<Bytes>)>>,
-    /// The next record of each layer. Of equal names, that of the newest layer comes first.
+    /// The next record of each input being merged. For equal keys, the record from the newest input sorts first.
     heads: BTreeMap<(RankedKey, Reverse<usize>), Option<Bytes>>,
-    /// The layers that have no record in `heads`, and haven't ended.
+    /// The inputs that aren't exhausted, but whose next record has yet to be loaded into `heads`.
     headless: Vec<usize>,
     last: Option<RankedKey>,
     state: Option<CatalogState>,
@@ -37,20 +38,22 @@ pub struct DumpMerger {
 /// The result of one step of a [`DumpMerger`].
 #[derive(Debug)]
 pub enum DumpMergeStep {
-    /// The merge waits to be [fed](DumpMerger::feed) from this layer. The dump is layer 0.
+    /// The caller must [feed](DumpMerger::feed) the next page of this input. Input 0 is the full dump, and the others
+    /// are its increments.
     Needs(usize),
-    /// The next page of the result.
+    /// The next page of the merged dump.
     Page(DumpPage),
-    /// The result is complete.
+    /// The merged dump is complete.
     End,
 }
 
-/// The name of a record, preceded by its [`rank`].
+/// A record's sort key in a dump: the [`rank`] of its kind, then its key.
 type RankedKey = (usize, Bytes);
 
 impl CatalogExport<'_> {
-    /// The pages of the increment over the state at `since`. The sequence ends after the first error, which is
-    /// [`ReadRowError::NoState`] unless the member [knows the changes](crate::CatalogReader::knows_changes).
+    /// Iterates over the pages of an incremental dump with the changes after the log index `since`. The sequence ends
+    /// after the first error. It fails with [`ReadRowError::NoState`] unless the member's journal [covers those
+    /// changes](crate::CatalogReader::knows_changes).
     pub fn increment(&self, since: LogIndex) -> impl Iterator<Item = Result<DumpPage, ReadRowError>> {
         let mut names = BTreeSet::new();
         let mut after = None;
@@ -76,7 +79,7 @@ impl CatalogExport<'_> {
         core::iter::successors(Some(state), move |page| if page.is_ok() { next().transpose() } else { None })
     }
 
-    /// The first changed names after `after`.
+    /// Returns the keys of the records that changed after `since`: the first `NAMES_IN_MEMORY` that sort after `after`.
     fn changed_names(&self, since: LogIndex, after: Option<&RankedKey>) -> Result<BTreeSet<RankedKey>, ReadRowError> {
         let mut names = BTreeSet::new();
         let reached = journal::read(self.view.as_ref(), self.keys, since, |name| {
@@ -106,7 +109,7 @@ impl CatalogExport<'_> {
 }
 
 impl DumpMerger {
-    /// A merger for `layers` layers.
+    /// Creates a merger for `layers` inputs: one full dump and its increments.
     #[must_use]
     pub fn new(layers: usize) -> Self {
         Self {
@@ -122,7 +125,8 @@ impl DumpMerger {
         }
     }
 
-    /// Takes the next page of the [needed](DumpMergeStep::Needs) layer; `None` at its end.
+    /// Supplies the next page of the [requested](DumpMergeStep::Needs) input. Pass `None` if that input has no more
+    /// pages.
     ///
     /// # Errors
     /// The page has a record of a newer release.
@@ -137,7 +141,8 @@ impl DumpMerger {
         };
         let changes = match content {
             DumpPageContent::State(state) => {
-                // The newest layer is fed first.
+                // Keep the first state received: the newest increment is fed first, and its state is that of the merged
+                // dump.
                 self.state.get_or_insert(state);
                 Vec::new()
             }
@@ -156,7 +161,7 @@ impl DumpMerger {
     /// Merges until an input page is needed or an output page is complete.
     ///
     /// # Errors
-    /// A row is malformed.
+    /// A block record is malformed.
     pub fn step(&mut self) -> Result<DumpMergeStep, DecodeRecordError> {
         loop {
             while let Some(&layer) = self.headless.last() {
@@ -188,7 +193,7 @@ impl DumpMerger {
         }
     }
 
-    /// A dump ends with a page of records, even an empty one.
+    /// Returns the next output page if one is ready. A dump always ends with a `Records` page, even an empty one.
     fn complete_page(&mut self) -> Option<DumpPageContent> {
         let next = self.heads.keys().next().map(|((rank, _), _)| *rank);
         let is_full = is_full(self.rows.len() + self.records.len(), self.page_bytes);

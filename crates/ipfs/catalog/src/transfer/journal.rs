@@ -1,7 +1,8 @@
-//! The names of the dumped records that each batch has changed, while a cluster keeps restore points.
+//! A journal of the record keys that each applied batch changed, from which incremental dumps are built. It exists only
+//! while the cluster keeps restore points.
 //!
-//! The journal is local: no snapshot or digest has it. Each journal record is keyed by the last entry of a batch, and
-//! stores the last entry of the previous batch, so a reader notices the gap that a snapshot leaves.
+//! The journal is local: it is excluded from snapshots and digests. Each journal record is keyed by the last entry of a
+//! batch, and stores the last entry of the previous batch, so a reader notices the gap that a snapshot leaves.
 
 use blockraft_table::table::{Change, Table, View};
 use blockraft_types::LogIndex;
@@ -15,7 +16,8 @@ use crate::tiering::tier::BucketTier;
 use crate::transfer::pin_records::split_name;
 
 impl<T: Table> CatalogReader<T> {
-    /// Whether this member can make an [increment](crate::CatalogExport::increment) over the state at `since`, at little cost.
+    /// Whether this member can cheaply produce an [increment](crate::CatalogExport::increment) over the state at
+    /// `since`: its journal has no gap since then, and doesn't list too many changes.
     ///
     /// # Errors
     /// The table can't be read.
@@ -27,7 +29,8 @@ impl<T: Table> CatalogReader<T> {
     }
 }
 
-/// Adds the journal's changes to a batch that takes the catalog from the state `before` to the state `after`.
+/// Appends the journal updates to `changes`, the write batch that advances the catalog from the log index `before` to
+/// `after`.
 pub(crate) fn write(
     keys: KeySpace,
     [(before, old), (after, new)]: [(LogIndex, Option<&BucketTier>); 2],
@@ -46,7 +49,8 @@ pub(crate) fn write(
     }
 }
 
-/// Visits the names that changed after `since`, some of them repeatedly. Returns how far the journal has no gap.
+/// Calls `visit` with the key of each record that changed after `since`, possibly more than once. Returns the log index
+/// up to which the journal has no gap.
 ///
 /// A batch that spans `since` counts as a gap: it may omit a record that it changed before `since` and changed back after.
 pub(crate) fn read(
@@ -81,15 +85,15 @@ pub(crate) fn rank(name: &[u8]) -> Option<usize> {
     (kind < tier).then_some(kind + 1)
 }
 
-/// The first entry that the journal keeps; `None` without a journal.
+/// The oldest log index that the journal retains; `None` if the cluster keeps no journal.
 fn start(applied: LogIndex, tier: Option<&BucketTier>) -> Option<LogIndex> {
     let newest = tier.filter(|tier| tier.history.is_some())?.published().next_back();
     let bound = LogIndex((applied.0 / ENTRIES_KEPT).saturating_sub(1) * ENTRIES_KEPT);
     Some(newest.map_or(bound, |checkpoint| checkpoint.begun.index().max(bound)))
 }
 
-/// The journal record for a batch. `None` if the changes remove a whole key range, or touch the audit alarm, since
-/// earlier states may then be copies of a wrong catalog.
+/// Encodes the journal record for a write batch. Returns `None`, which leaves a gap, if the batch removes a key range
+/// or changes the audit alarm: after an alarm, earlier dumps may be copies of a corrupt catalog.
 fn record(keys: KeySpace, before: LogIndex, changes: &[Change]) -> Option<Vec<u8>> {
     let letter_at = keys.first(RecordKind::Rows).len() - 1;
     let mut names = Vec::new();
@@ -102,7 +106,8 @@ fn record(keys: KeySpace, before: LogIndex, changes: &[Change]) -> Option<Vec<u8
         }
         let Some((_, kind)) = kinds.iter().find(|(first, _)| first.last() == key.get(letter_at)) else { continue };
         let rest = key.get(letter_at + 1..)?;
-        // A dump stores a block's `BlockRefs` and links within its row.
+        // Journal changes to a block's `BlockRefs` or links as changes to its block record, because a dump stores them
+        // together.
         let (kind, rest) = match kind {
             RecordKind::BlockRefs => (RecordKind::Rows, rest),
             RecordKind::Links => (RecordKind::Rows, rest.split_last_chunk::<8>()?.0),
@@ -120,9 +125,10 @@ fn record(keys: KeySpace, before: LogIndex, changes: &[Change]) -> Option<Vec<u8
 
 const PAGE_BATCHES: usize = 32;
 
-/// Without checkpoints, as in an outage, the journal keeps between one and two times this many entries.
+/// Limits the journal while no checkpoint is published, as in a bucket outage: it then covers between one and two times
+/// this many log entries.
 const ENTRIES_KEPT: u64 = 1 << 23;
 
-/// The most changed names for an increment. The limit is needed because an increment rereads the journal for each
-/// portion of its names.
+/// The maximum number of changed record keys for which an incremental dump is made. The limit is needed because the
+/// journal is read again for each portion of keys that fits in memory.
 const NAMES_MAX: u64 = 8 << 20;

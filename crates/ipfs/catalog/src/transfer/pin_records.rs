@@ -1,4 +1,5 @@
-//! The records of gradual pins, references, the ledger, the bucket and its packs, as a snapshot carries them.
+//! Exports and imports the snapshot records for gradual pins, references, the quota ledger, and the S3 bucket and its
+//! packs.
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use bytes::Bytes;
@@ -19,25 +20,25 @@ use crate::tiering::pack::PackRecord;
 use crate::tiering::tier::BucketTier;
 use blockraft_table::table::{Change, KeyRange, View};
 
-/// A record of gradual pins.
+/// One snapshot record of a gradual pin, a reference, the quota ledger, the S3 bucket or a pack.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PinRecord {
-    /// The name of the record: a letter for the kind, then the key.
+    /// The record's identifier: one letter for the record kind, followed by its key.
     pub name: Bytes,
     /// The encoded record.
     pub value: Bytes,
 }
 
-/// A page of the records of gradual pins.
+/// One page of the `PinRecord`s in a snapshot.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PinRecordPage {
-    /// Records in a fixed order.
+    /// The records, sorted by kind and then by key.
     pub records: Vec<PinRecord>,
-    /// The `after` for the next page; `None` at the end. The last page may be empty.
+    /// The cursor to pass as `after` to get the next page; `None` on the last page, which may be empty.
     pub next: Option<Bytes>,
 }
 
-/// The records that an importer has received.
+/// Tracks the pin records that a snapshot importer has received, to check their order and completeness.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ReceivedPinRecords {
     after: Option<(usize, Bytes)>,
@@ -48,7 +49,7 @@ pub(crate) struct ReceivedPinRecords {
 }
 
 impl PinRecordPage {
-    /// At most `limit` records after the record with the name `after`.
+    /// Reads at most `limit` records, starting after the record whose `name` is `after`.
     pub(crate) fn read(
         view: &dyn View,
         keys: KeySpace,
@@ -86,7 +87,7 @@ impl PinRecordPage {
 }
 
 impl ReceivedPinRecords {
-    /// Checks the next records, and returns the changes that write them.
+    /// Validates the next batch of received records, and returns the table changes that store them.
     pub(crate) fn take(&mut self, keys: KeySpace, records: &[PinRecord]) -> Result<Vec<Change>, DecodeRecordError> {
         let mut changes = Vec::with_capacity(records.len());
         for PinRecord { name, value } in records {
@@ -134,30 +135,31 @@ impl ReceivedPinRecords {
         Ok(changes)
     }
 
-    /// Whether the snapshot has all records that its totals count.
+    /// Whether the numbers of received records and packs match the totals that the snapshot declares.
     pub(crate) fn is_whole(&self) -> bool {
         self.expected.unwrap_or_default() == self.found && self.tier.as_ref().map_or(0, |tier| tier.packs) == self.packs
     }
 
-    /// The number of rows that must have a location.
+    /// The number of blocks for which the snapshot must include a tiered storage location: those queued for the bucket
+    /// or already packed.
     pub(crate) fn locations(&self) -> u64 {
         self.tier.as_ref().map_or(0, |tier| tier.queued.blocks.saturating_add(tier.packed.blocks))
     }
 
-    /// Whether the snapshot has any record.
+    /// Whether no pin records have been received. Only the totals record is checked, because it is sent first.
     pub(crate) const fn is_empty(&self) -> bool {
         self.expected.is_none()
     }
 }
 
-/// The kind of the record named `name`, as an index of [`KINDS`], and the key.
+/// Splits a record's `name` into its kind, as an index into [`KINDS`], and its key.
 pub(crate) fn split_name(name: &[u8]) -> Result<(usize, &[u8]), DecodeRecordError> {
     let (letter, key) = name.split_first().ok_or(DecodeRecordError::Pin)?;
     let kind = KINDS.iter().position(|kind| kind.name() == *letter).ok_or(DecodeRecordError::Pin)?;
     Ok((kind, key))
 }
 
-/// The kinds in the order of a snapshot: the totals first.
+/// The record kinds, in the order in which a snapshot sends them. The totals come first.
 const KINDS: [RecordKind; 11] = [
     RecordKind::Totals,
     RecordKind::Pins,
@@ -172,5 +174,5 @@ const KINDS: [RecordKind; 11] = [
     RecordKind::Packs,
 ];
 
-/// A page ends after this number of bytes.
+/// The size in bytes at which a page is full. The page's last record may take it past this size.
 pub const PAGE_BYTES_MAX: usize = 512 * 1024;

@@ -1,7 +1,7 @@
 //! Snapshots of the catalog: export on one node, import on another.
 //!
-//! A table has two slots for rows. One slot holds the state. A snapshot is written to the other slot, one range of
-//! multihashes after the other, while entries are still applied to the first.
+//! The catalog's table has two storage slots (key ranges). The active slot contains the current state. An incoming
+//! snapshot is written to the other slot, in multihash order, while log entries are still applied to the first.
 //! [`Catalog::install`](crate::Catalog::install) switches to the other slot in one batch, so that a crash leaves either
 //! the old state or the new state, and never a mixture.
 
@@ -34,40 +34,40 @@ use crate::tiering::tier::BucketTier;
 use crate::transfer::pin_records::{PinRecord, PinRecordPage, ReceivedPinRecords};
 use blockraft_table::table::{Change, FlushError, KeyRange, ReadError, Table, View, WriteBatch, WriteError};
 
-/// The metadata of a snapshot: everything except the rows and [`Clients`].
+/// The metadata of a snapshot: everything except the block records and [`Clients`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotManifest {
-    /// The last entry that the snapshot covers, with its chain digest, and the totals.
+    /// The last log entry that the snapshot covers, its chain digest, and the catalog's block and byte totals.
     pub state: CatalogState,
-    /// The configuration in force at that entry, with the index of the entry that set it; `None` while the initial
-    /// configuration of the group is in force.
+    /// The membership as of the snapshot's last log entry, with the index of the entry that set it; `None` if the group
+    /// still has its initial membership.
     pub membership: Option<(LogIndex, Membership)>,
 }
 
-/// A row as a snapshot carries it.
+/// One block's catalog record (a row), as exported in a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotExportRow {
-    /// The block.
+    /// The block's multihash.
     pub multihash: Multihash,
-    /// The row of the block.
+    /// The block's catalog record.
     pub row: BlockRecord,
     /// The block's encoded [refs](SnapshotBlockRefs); empty if it has none. In a cluster with a bucket, the block's
     /// [location](crate::tiering::without_location) comes first.
     pub block_refs: Bytes,
 }
 
-/// A page of a snapshot.
+/// One page of the block records in a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotExportPage {
-    /// Rows in the order of their multihashes.
+    /// The block records, sorted by multihash.
     pub rows: Vec<SnapshotExportRow>,
-    /// The `after` for the next page; `None` at the end. The last page may be empty.
+    /// The cursor to pass as `after` to get the next page; `None` on the last page, which may be empty.
     pub next: Option<Multihash>,
 }
 
-/// The catalog at one moment, readable while entries are applied.
+/// A point-in-time view of the catalog, which can be read while further log entries are applied.
 ///
-/// While a `CatalogExport` exists, the table can't reclaim the space of replaced rows, so drop it soon.
+/// While a `CatalogExport` exists, the table can't reclaim the space of overwritten records, so drop it soon.
 pub struct CatalogExport<'a> {
     pub(crate) view: Box<dyn View + 'a>,
     pub(crate) keys: KeySpace,
@@ -95,7 +95,7 @@ impl<'a> CatalogExport<'a> {
         &self.manifest
     }
 
-    /// Rows in the order of their multihashes, from the first row after `after`.
+    /// Returns a page of block records (rows) in multihash order, starting after the multihash `after`.
     ///
     /// `limit` is clamped to 1 to [`LIST_LIMIT_MAX`]. A page ends early once its encoded block refs take
     /// [`PAGE_BLOCK_REFS_BYTES_MAX`], but has at least one row.
@@ -132,7 +132,7 @@ impl<'a> CatalogExport<'a> {
             }
             rows.push(SnapshotExportRow { multihash, row, block_refs });
         }
-        // A page that isn't full is the last.
+        // This is the last page if the scan found fewer than `limit` records and the byte limit cut none of them off.
         let is_last = rows.len() == found.len() && found.len() < limit;
         let next = rows.last().map(|row| row.multihash).filter(|_| !is_last);
         Ok(SnapshotExportPage { rows, next })
@@ -200,21 +200,22 @@ impl<'a> CatalogExport<'a> {
 pub struct SnapshotImporter<T: Table> {
     shared: Arc<SharedCatalog<T>>,
     group: KeySpace,
-    /// The last multihash written: the next range begins after it.
+    /// The last multihash written. The next batch of block records must start after it.
     after: Option<Multihash>,
     blocks: u64,
     bytes: u64,
-    /// The number of rows with a location.
+    /// The number of imported blocks that have a tiered storage location.
     locations: u64,
     state: SnapshotImportState,
     pins: GradualPinPresence,
-    /// The records of gradual pins, for the import with this number.
+    /// The pin records received so far, tagged with the `import` number that they belong to.
     received: (u64, ReceivedPinRecords),
-    /// The number of the import: an import that begins again forgets the records of the previous one.
+    /// A counter that increases whenever the import restarts, so that pin records from the previous attempt are
+    /// ignored.
     import: u64,
 }
 
-/// Whether the rows belong to a snapshot with gradual pins.
+/// Whether the snapshot being imported is known to have gradual pins, and so can't be sealed without pin records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum GradualPinPresence {
     Unknown,
@@ -224,7 +225,7 @@ enum GradualPinPresence {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum SnapshotImportState {
     Open,
-    /// All rows are written.
+    /// All of the snapshot's block records have been written.
     Complete,
 }
 
@@ -234,10 +235,10 @@ enum SnapshotImportState {
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum SnapshotImportError {
-    /// The rows are not in ascending order, or don't follow the previous rows.
+    /// The block records aren't in ascending multihash order, within the batch or after the previous batch.
     #[error("the catalog records of a snapshot are out of order")]
     OutOfOrder,
-    /// The snapshot is incomplete, or the rows don't match the totals in the manifest.
+    /// The snapshot is incomplete, or its block records don't match the totals in the manifest.
     #[error("snapshot block count or sizes don't match: expected {expected} blocks, received {found}")]
     Totals {
         /// The number of blocks in the manifest.
@@ -252,7 +253,7 @@ pub enum SnapshotImportError {
         #[source]
         source: DecodeRecordError,
     },
-    /// A record of gradual pins can't be decoded, or does not follow the previous records.
+    /// A gradual pin record can't be decoded, or is out of order.
     #[error("reading a snapshot's incremental pin records")]
     Pins {
         /// The reason.
@@ -302,7 +303,8 @@ impl<T: Table> SnapshotImporter<T> {
         Self { shared, group, after: None, blocks: 0, bytes: 0, locations: 0, state, pins, received, import: 0 }
     }
 
-    /// Writes the next rows, and removes the rows of an earlier import in their range.
+    /// Writes the snapshot's next batch of block records, and removes any records that an earlier import left in the
+    /// same multihash range.
     ///
     /// `last` marks the end of the snapshot.
     ///
@@ -326,7 +328,8 @@ impl<T: Table> SnapshotImporter<T> {
         let mut changes = vec![Change::RemoveRange { first, end }];
         if self.after.is_none() {
             self.received = (self.import, ReceivedPinRecords::default());
-            // The previously sealed snapshot is no longer complete.
+            // The first batch overwrites any snapshot sealed earlier in this slot. Remove its manifest so that it can't
+            // be installed.
             changes.push(Change::Remove { key: self.group.next() });
             let others = RecordKind::ALL.into_iter().filter(|&kind| kind != RecordKind::Rows);
             changes.extend(others.map(|kind| Change::RemoveRange { first: keys.first(kind), end: keys.end(kind) }));
@@ -436,7 +439,8 @@ impl<T: Table> SnapshotImporter<T> {
         Ok(found)
     }
 
-    /// Removes the counted records whose keys begin with `prefix` from a sealed snapshot.
+    /// Removes the records of `kind` whose keys begin with `prefix` from a sealed snapshot, and reduces the snapshot's
+    /// total for that kind.
     pub(crate) fn remove_below(&self, kind: RecordKind, prefix: &[u8]) -> Result<(), SnapshotImportError> {
         let keys = self.keys();
         let first = [&keys.first(kind), prefix].concat();
@@ -472,7 +476,8 @@ impl<T: Table> SnapshotImporter<T> {
 
     fn write(&self, changes: Vec<Change>) -> Result<(), SnapshotImportError> {
         self.shared.table().write(WriteBatch { changes }).map_err(|source| {
-            // A later flush can't tell which writes it makes durable.
+            // After a failed write, it is unknown which writes a flush would make durable, so make all later flushes
+            // fail.
             self.shared.fail_flushes();
             SnapshotImportError::Write { source }
         })
@@ -483,7 +488,7 @@ impl<T: Table> SnapshotImporter<T> {
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum SnapshotInstallError {
-    /// No complete snapshot exists in the other slot, or the snapshot is of another entry.
+    /// The inactive storage slot has no complete snapshot, or its snapshot ends at a different log entry.
     #[error("this node has no complete snapshot at entry {index}")]
     Absent {
         /// The last entry that the snapshot should cover.
@@ -504,14 +509,16 @@ pub enum SnapshotInstallError {
         #[source]
         source: ReadError,
     },
-    /// The switch couldn't be written. Whether a restart finds the old or the new state is unknown.
+    /// The write that switches to the snapshot's storage slot failed. After a restart, the catalog may have either the
+    /// old or the new state.
     #[error("switching to a snapshot")]
     Write {
         /// The error of the table.
         #[source]
         source: WriteError,
     },
-    /// The switch couldn't be made durable. The state after a restart is unknown, too.
+    /// The switch to the snapshot's storage slot couldn't be flushed. After a restart, the catalog may have either the
+    /// old or the new state.
     #[error("making a snapshot durable")]
     Flush {
         /// The error of the table.
@@ -525,12 +532,12 @@ pub enum SnapshotInstallError {
         #[source]
         source: DecodeRecordError,
     },
-    /// A write or a flush failed before.
+    /// The catalog has stopped because an earlier write or flush failed.
     #[error("the catalog stopped after a failed write or flush")]
     Stopped,
 }
 
-/// Adds the changes that write a row's `BlockRefs` and its links.
+/// Appends to `changes` the writes that store a block's `BlockRefs` and its links.
 fn put_block_refs(
     multihash: Multihash,
     block_refs: &[u8],
@@ -549,9 +556,9 @@ fn put_block_refs(
     Ok(())
 }
 
-/// The limit for the encoded block refs in a page, in bytes.
+/// The maximum total size of the encoded block refs in one page, in bytes.
 ///
-/// Those of a single block may take up to 16 MiB, and the block is then alone in its page.
+/// A single block's refs may take up to 16 MiB. A block that exceeds this limit gets a page to itself.
 pub(crate) const PAGE_BLOCK_REFS_BYTES_MAX: usize = 512 * 1024;
 
 impl core::fmt::Debug for CatalogExport<'_> {

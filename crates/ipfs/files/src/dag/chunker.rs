@@ -1,4 +1,4 @@
-//! Chunkers: where a file is cut into leaves.
+//! Chunkers, which decide where a file is split into leaf blocks.
 
 mod buzhash;
 mod cutter;

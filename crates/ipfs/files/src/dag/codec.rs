@@ -8,7 +8,7 @@ use crate::dag::dag_pb::{DecodePbError, PbLink, PbNode};
 use crate::dag::value::{self, DecodeValueError, EncodeValueError, Map, Value};
 use crate::dag::{dag_cbor, dag_jose, dag_json};
 
-/// A block that can't be shown as a value.
+/// Why a block can't be decoded as an IPLD value.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum DecodeBlockError {
@@ -27,7 +27,7 @@ pub enum DecodeBlockError {
         /// The index of the link, from 0.
         index: usize,
     },
-    /// Not a value of the codec.
+    /// The bytes aren't valid in the block's codec.
     #[error("the block is not valid {codec}")]
     Value {
         /// The codec.
@@ -38,12 +38,12 @@ pub enum DecodeBlockError {
     /// Neither a JWS nor a JWE.
     #[error("the block is not valid dag-jose: the field {field:?} is missing, unknown or malformed")]
     DagJose {
-        /// The name of the field that doesn't fit.
+        /// The name of the missing, unknown or malformed field.
         field: String,
     },
 }
 
-/// A value that no block of the codec can hold.
+/// Why a value can't be encoded in the requested codec.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum EncodeBlockError {
@@ -59,7 +59,7 @@ pub enum EncodeBlockError {
     /// The value doesn't match the dag-pb schema.
     #[error("{wrong} doesn't fit the dag-pb schema, which has Links (with Hash, Name and Tsize) and Data (bytes)")]
     DagPb {
-        /// The name of the part that doesn't fit.
+        /// The part of the value that violates the schema.
         wrong: &'static str,
     },
     /// The codec can't represent a number or a map in the value.
@@ -68,7 +68,7 @@ pub enum EncodeBlockError {
     /// Neither a JWS nor a JWE.
     #[error("a dag-jose block is a JWE, or a JWS whose payload is a CID: the field {field:?} doesn't fit")]
     DagJose {
-        /// The name of the field that doesn't fit.
+        /// The name of the missing, unknown or malformed field.
         field: String,
     },
 }
@@ -179,7 +179,7 @@ fn to_link(value: &Value) -> Result<PbLink, EncodeBlockError> {
     Ok(PbLink { name, cid, size })
 }
 
-// The names in dag-pb's schema.
+// The field names in dag-pb's schema.
 const DATA: &str = "Data";
 const LINKS: &str = "Links";
 const HASH: &str = "Hash";

@@ -23,7 +23,7 @@ use thiserror::Error;
 use crate::dag::foreign::ParsedCid;
 use crate::dag::value::{DEPTH_MAX, Map, Value};
 
-/// A value that doesn't fit into the other type.
+/// Why a value can't be converted between `Value` and `Ipld`.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ConvertValueError {
@@ -36,7 +36,7 @@ pub enum ConvertValueError {
         /// The link's CID, as text.
         link: String,
     },
-    /// A link that breaks the specification of CIDs, such as by a codec number of 64 bits.
+    /// A link's CID violates the CID specification, for example with a 64-bit codec number.
     #[error("the link {link} is not a valid or supported CID")]
     LinkRefused {
         /// The link's CID, as text.
@@ -78,7 +78,7 @@ impl TryFrom<Ipld> for Value {
     }
 }
 
-/// Converts children before their parent, with the open lists and maps on the heap.
+/// Converts a value bottom-up without recursion, using a heap-allocated stack of unfinished lists and maps.
 fn convert<T: ConvertibleValue>(root: &T) -> Result<T::Other, ConvertValueError> {
     let mut parents = Vec::new();
     let mut current = root;
@@ -144,7 +144,7 @@ impl ConvertibleValue for Value {
             Self::List(_) => Ipld::List(children),
             Self::Map(map) => Ipld::Map(map.entries().iter().map(|(name, _)| name.clone()).zip(children).collect()),
             Self::Link(cid) => Ipld::Link(cid.as_ref().try_into().map_err(|_| too_long(cid.to_string()))?),
-            // A foreign CID is well-formed, so only its length can be refused.
+            // A foreign link's CID is known to be well-formed, so the conversion can only fail because it is too long.
             Self::ForeignLink(cid) => Ipld::Link(cid.as_bytes().try_into().map_err(|_| too_long(cid.to_string()))?),
         })
     }

@@ -27,7 +27,7 @@ pub fn decode(bytes: &[u8]) -> Result<Value, DecodeValueError> {
 /// [`EncodeValueError`] for a number that IPLD can't represent.
 pub fn encode(value: &Value) -> Result<Vec<u8>, EncodeValueError> {
     let mut bytes = Vec::new();
-    // The values yet to be written, the next one last, each with the map key to write before it.
+    // A stack of the values still to write, each with the map key that precedes it, if any.
     let mut open = vec![(None, value)];
     while let Some((name, value)) = open.pop() {
         if let Some(name) = name {
@@ -87,7 +87,7 @@ fn push_link(bytes: &mut Vec<u8>, cid: &[u8]) {
     bytes.extend_from_slice(cid);
 }
 
-/// A major type with its number, in the shortest form.
+/// Writes a CBOR item header: the major type and its argument `number`, in the shortest encoding.
 fn push_head(bytes: &mut Vec<u8>, major: u8, number: u64) {
     let major = major << 5;
     match number {
@@ -132,21 +132,21 @@ enum ReaderPosition {
     Inside,
 }
 
-/// An open list or map, with the number of items that it still has.
+/// A list or map that is being read, with the number of items that remain.
 #[derive(Debug)]
 enum OpenCborContainer {
     List { values: u64 },
     Map { entries: u64, next: MapEntryPart },
 }
 
-/// The two halves of a map's entry.
+/// Whether a map entry's key or its value is read next.
 #[derive(Clone, Copy, Debug)]
 enum MapEntryPart {
     Name,
     Value,
 }
 
-/// The first byte of an item, and its number.
+/// A CBOR item header: the two fields of the first byte, and the argument (a value, length or tag).
 struct ItemHeader {
     major: u8,
     minor: u8,
@@ -165,7 +165,7 @@ impl<'a> CborReader<'a> {
         }
     }
 
-    /// A reader that looks for links, and so accepts any text.
+    /// Creates a reader for link extraction. It tolerates invalid UTF-8, because links don't depend on strings.
     pub(crate) fn of_links(bytes: &'a [u8]) -> Self {
         Self { invalid_text: InvalidUtf8Policy::Replaced, ..Self::new(bytes) }
     }
@@ -287,7 +287,7 @@ impl<'a> EventReader<'a> for CborReader<'a> {
     }
 }
 
-/// Items of major type 7: booleans, null and floats.
+/// Decodes a CBOR item of major type 7: a boolean, null or a float.
 fn simple(at: usize, minor: u8, number: u64) -> Result<ValueEvent<'static>, DecodeValueError> {
     let float = match minor {
         20 => return Ok(ValueEvent::Bool(false)),
@@ -305,7 +305,7 @@ fn simple(at: usize, minor: u8, number: u64) -> Result<ValueEvent<'static>, Deco
     }
 }
 
-/// A float of 16 bits: sign, 5 bits of exponent, 10 bits of fraction.
+/// Decodes a half-precision float: a sign bit, 5 exponent bits and 10 fraction bits.
 fn half(bits: u16) -> f64 {
     let exponent = i32::from(bits >> 10 & 31);
     let fraction = f64::from(bits & 0x3ff);

@@ -46,7 +46,7 @@ impl<'a> EventReader<'a> for LinkReader<'a> {
     }
 }
 
-/// Converts the stored value to the form that users see. An error is the name of the field that doesn't fit.
+/// Converts a stored dag-jose value to the form shown to users. On failure, returns the name of the invalid field.
 pub(crate) fn shown(stored: &Value) -> Result<Value, String> {
     let (object, schema, _) = kind_of(stored)?;
     let mut entries = convert(object.entries(), schema, |bytes| Value::Text(Base::Base64Url.encode(bytes)))?;
@@ -56,11 +56,11 @@ pub(crate) fn shown(stored: &Value) -> Result<Value, String> {
     Map::new(entries).map(Value::Map)
 }
 
-/// The reverse of [`shown`]. The flattened serialization of JOSE becomes the general one.
+/// The reverse of [`shown`]. Also converts JOSE's flattened serialization to the general serialization.
 pub(crate) fn stored(shown: &Value) -> Result<Value, String> {
     let (object, schema, list) = kind_of(shown)?;
     let link = link_of(object);
-    // Kubo can't read a block whose payload isn't a CID.
+    // Reject a JWS whose payload isn't a CID, because Kubo couldn't read the block.
     if object.get(PAYLOAD).is_some() && link.is_none() {
         return Err(PAYLOAD.to_owned());
     }
@@ -74,12 +74,14 @@ pub(crate) fn stored(shown: &Value) -> Result<Value, String> {
     if !is_general && (link.is_some() || !flattened.is_empty()) {
         outer.push((list.to_owned(), Value::List(vec![Value::Map(Map::new(flattened)?)])));
     }
-    // Direct encryption has one recipient without fields. Kubo leaves that list out, which affects the CID.
+    // Direct encryption has a single recipient with no fields. Omit that list, as Kubo does, so that the CID matches
+    // Kubo's.
     outer.retain(|(name, value)| name != RECIPIENTS || *value != Value::List(vec![Value::Map(Map::default())]));
     Map::new(convert(&outer, schema, Value::Bytes)?).map(Value::Map)
 }
 
-/// The object, its schema, and the name of its list.
+/// Detects whether `value` is a JWS or a JWE. Returns its map, its schema, and the name of its list field (`signatures`
+/// or `recipients`).
 fn kind_of(value: &Value) -> Result<(&Map, JoseSchema, &'static str), String> {
     match value {
         Value::Map(object) if object.get(PAYLOAD).is_some() => Ok((object, JWS, SIGNATURES)),
@@ -88,7 +90,7 @@ fn kind_of(value: &Value) -> Result<(&Map, JoseSchema, &'static str), String> {
     }
 }
 
-/// Checks the fields, and converts the binary ones with `binary`.
+/// Validates `entries` against `schema`, and converts the binary fields with `binary`.
 fn convert(
     entries: &[(String, Value)],
     schema: JoseSchema,
@@ -142,7 +144,7 @@ enum JoseFieldType {
     List(JoseSchema),
 }
 
-/// The number of the codec.
+/// The multicodec code of dag-jose.
 pub const CODEC: Codec = Codec(0x85);
 
 const JWS: JoseSchema = &[

@@ -29,7 +29,7 @@ pub fn decode(bytes: &[u8]) -> Result<Value, DecodeValueError> {
 /// [`EncodeValueError`] for a number or a map that dag-json can't represent.
 pub fn encode(value: &Value) -> Result<Vec<u8>, EncodeValueError> {
     let mut text = String::new();
-    // The pieces to write, the next piece last.
+    // A stack of the output pieces still to write; the next is on top.
     let mut open = vec![JsonOutputPiece::Value(value)];
     while let Some(piece) = open.pop() {
         let value = match piece {
@@ -123,12 +123,13 @@ fn push_text(text: &mut String, value: &str) {
 /// Writes the shortest digits that parse back to exactly this number, formatted as in JavaScript, with ".0" after whole
 /// numbers.
 fn push_float(text: &mut String, number: f64) {
-    // Of two equally near texts of the same length, JavaScript chooses the even digit, as formatting with a fixed
-    // precision does.
+    // If two equally short decimals are equally near the number, JavaScript picks the even digit. Reformatting with a
+    // fixed precision does the same.
     let shortest = format!("{:e}", number.abs());
     let precision = shortest.split_once('e').map_or(0, |(digits, _)| digits.len().saturating_sub(2));
     let nearest = format!("{:.precision$e}", number.abs());
-    // Floats lie twice as densely below a power of two, so the nearest text may mean the float below.
+    // Just below a power of two, floats are twice as dense, so `nearest` may parse as the next lower float. Use
+    // `shortest` in that case.
     let rounded = if nearest.parse::<f64>() == Ok(number.abs()) { nearest } else { shortest };
     let (mantissa, exponent) = rounded.split_once('e').unwrap_or((&rounded, "0"));
     let exponent: i32 = exponent.parse().expect("a float's exponent is a small number");
@@ -158,20 +159,20 @@ pub(crate) struct JsonReader<'a> {
     invalid_text: InvalidUtf8Policy,
 }
 
-/// Whether maps may mean links and bytes.
+/// Whether maps with the key `/` are parsed as links and bytes (dag-json), or as ordinary maps (plain JSON).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum JsonMapParsingMode {
     WithLinks,
     Plain,
 }
 
-/// The next token in the innermost list or map.
+/// What the reader expects next in the innermost open list or map.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ExpectedToken {
     Value,
-    /// Directly after the bracket that begins a list or map.
+    /// The first item or the closing bracket, directly after a list or map opens.
     FirstOrEnd,
-    /// After a value.
+    /// A comma or the closing bracket, after a value.
     CommaOrEnd,
 }
 
@@ -193,7 +194,7 @@ impl<'a> JsonReader<'a> {
         }
     }
 
-    /// A reader that looks for links, and so accepts any text.
+    /// Creates a reader for link extraction. It tolerates invalid UTF-8, because links don't depend on strings.
     pub(crate) fn of_links(bytes: &'a [u8]) -> Self {
         Self { invalid_text: InvalidUtf8Policy::Replaced, ..Self::new(bytes) }
     }
@@ -207,7 +208,7 @@ impl<'a> JsonReader<'a> {
         self.bytes.get(self.at..).unwrap_or_default()
     }
 
-    /// The next byte after spaces.
+    /// Skips whitespace, and returns the next byte without consuming it.
     fn peek(&mut self) -> Option<u8> {
         self.at += self.rest().iter().take_while(|byte| matches!(byte, b' ' | b'\t' | b'\n' | b'\r')).count();
         self.rest().first().copied()
@@ -262,13 +263,15 @@ impl<'a> JsonReader<'a> {
         Ok(event)
     }
 
-    /// Reads the link or the bytes that begin here; `None` for an ordinary map.
+    /// Parses the map at the current position as a dag-json link or bytes value. Returns `None`, consuming nothing, for
+    /// an ordinary map.
     fn reserved(&mut self) -> Result<Option<ValueEvent<'a>>, DecodeValueError> {
         let start = self.at;
         let mut has_escapes = false;
         match self.link_or_bytes(&mut has_escapes) {
             Ok(None) => {}
-            // Releases before 0.5.0 took every map with an escaped name for a plain one, and such blocks must still open.
+            // Treat a malformed link or bytes value with an escaped key as an ordinary map. Releases before 0.5.0 read
+            // all maps with escaped keys that way, and their blocks must stay readable.
             Err(_) if has_escapes => {}
             read => return read,
         }
@@ -290,7 +293,7 @@ impl<'a> JsonReader<'a> {
                 let base64 = self.text()?;
                 self.expect(b'}', "the end of bytes")?;
                 self.expect(b'}', "the end of bytes")?;
-                // Padding isn't canonical, but Kubo accepts it.
+                // Strip base64 padding: it isn't canonical, but Kubo accepts it.
                 let bytes = Base::Base64.decode(base64.trim_end_matches('='));
                 let bytes = bytes.map_err(|_| DecodeValueError::Unexpected { at, expected: "bytes in base64" })?;
                 return Ok(Some(ValueEvent::Bytes(Cow::Owned(bytes))));
@@ -299,9 +302,11 @@ impl<'a> JsonReader<'a> {
         Ok(None)
     }
 
-    /// Whether the name `known` and a colon come next. The name may have escapes: some encoders write `/` as `\/`.
+    /// Consumes the map key `known` and its colon, and returns whether they came next. The key may contain escapes:
+    /// some encoders write `/` as `\/`.
     fn accepts_name(&mut self, known: &str, has_escapes: &mut bool) -> bool {
-        // Most names differ in their first byte, and needn't be read twice.
+        // Fast path: don't parse a key whose first byte is neither an escape nor the first byte of `known`. This saves
+        // parsing most keys twice.
         let may_be_known = self.peek() == Some(b'"')
             && self.rest().get(1).is_some_and(|first| *first == b'\\' || known.as_bytes().first() == Some(first));
         let start = self.at;
@@ -362,7 +367,7 @@ impl<'a> JsonReader<'a> {
         }
     }
 
-    /// The character after a backslash.
+    /// Parses the escape sequence after a backslash, and returns its character.
     fn escaped(&mut self) -> Result<char, DecodeValueError> {
         let escape = self.rest().first().copied();
         let character = match escape {

@@ -9,7 +9,7 @@ use crate::dag::protobuf::{
     FieldReader, FieldValue, ProtobufField, WireError, push_bytes_field, push_bytes_header, push_varint_field,
 };
 
-/// A dag-pb node: links, and data for the format above (UnixFS).
+/// A dag-pb node: links, and opaque data for a higher-level format such as UnixFS.
 ///
 /// ```
 /// use blockraft_files::dag::dag_pb::{PbLink, PbNode};
@@ -37,7 +37,8 @@ pub struct PbLink {
     pub name: Option<Bytes>,
     /// The target.
     pub cid: Cid,
-    /// The claimed size of the target with all blocks below, in bytes. No reader may rely on the claim.
+    /// The declared size in bytes of the target and all its descendants (`Tsize`). It is unverified, so readers must
+    /// not rely on it.
     pub size: Option<u64>,
 }
 
@@ -75,7 +76,7 @@ pub enum DecodePbError {
         /// Offset of the link.
         offset: usize,
     },
-    /// A link with a refused CID.
+    /// A link's CID is invalid or unsupported.
     #[error("byte {offset}: invalid or unsupported CID in a dag-pb link")]
     Cid {
         /// Offset of the CID.
@@ -108,7 +109,7 @@ impl PbNode {
         Ok(Self { links, data: data.map(|data| bytes.slice_ref(data)) })
     }
 
-    /// The canonical bytes: links sorted by the bytes of their names, equal names in the given order, then data.
+    /// Encodes the node canonically: the links, stably sorted by the bytes of their names, and then the data.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let mut links: Vec<&PbLink> = self.links.iter().collect();
@@ -153,14 +154,15 @@ impl NodeWriter {
     }
 }
 
-/// The beginning of a node without links, with capacity for the `data_bytes` that must follow.
+/// Starts encoding a node without links: writes the data field's header, and reserves capacity for the `data_bytes`
+/// that the caller must append.
 pub(crate) fn begin_leaf(data_bytes: usize) -> Vec<u8> {
     let mut node = Vec::with_capacity(data_bytes + 8);
     push_bytes_header(&mut node, DATA, data_bytes);
     node
 }
 
-/// A valid link inside the bytes of its node.
+/// A validated link that borrows from its node's encoded bytes.
 pub(crate) struct LinkRef<'a> {
     pub(crate) name: Option<&'a [u8]>,
     pub(crate) size: Option<u64>,
@@ -201,7 +203,7 @@ pub(crate) fn visit_links<'a>(
     Ok(data)
 }
 
-/// The data of a node, without checking the rest.
+/// Returns a node's data field, without validating the rest of the node.
 pub(crate) fn peek_data(node: &Bytes) -> Option<Bytes> {
     let mut fields = FieldReader::new(node, 0);
     loop {
@@ -253,5 +255,5 @@ const LINK_HASH: u64 = 1;
 const LINK_NAME: u64 = 2;
 const LINK_SIZE: u64 = 3;
 
-/// A CIDv1 of sha2-256, an empty name and a size, in bytes.
+/// The typical size of an encoded link in bytes: a sha2-256 CIDv1, an empty name and a size.
 const USUAL_LINK_BYTES: usize = 48;

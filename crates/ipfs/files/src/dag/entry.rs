@@ -11,7 +11,8 @@ pub struct Entry {
     pub name: Bytes,
     /// The root of the file, directory or symlink.
     pub cid: Cid,
-    /// Bytes of all blocks below `cid`. In an untrusted directory the size is only a claim, and 0 when absent.
+    /// The total size in bytes of the DAG at `cid`. In an untrusted directory it is unverified, and 0 if the link has
+    /// no size.
     pub total_size: u64,
 }
 

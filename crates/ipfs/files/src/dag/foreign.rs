@@ -1,4 +1,4 @@
-//! CIDs of blocks that can't be verified here, and the length of a CID in front of other bytes.
+//! CIDs with unsupported hash functions, and finding the length of a CID at the start of a buffer.
 
 use core::fmt;
 
@@ -29,7 +29,7 @@ impl fmt::Display for UnsupportedHashCid {
     }
 }
 
-/// The target of a link.
+/// A link's parsed CID: either supported, or well-formed but with an unsupported hash.
 #[derive(Debug)]
 pub(crate) enum ParsedCid {
     Known(Cid),
@@ -55,7 +55,8 @@ impl ParsedCid {
     pub(crate) fn from_text(text: &str) -> Result<Self, ParseCidError> {
         match text.parse() {
             Ok(cid) => Ok(Self::Known(cid)),
-            // The text is short enough and in a known base; otherwise the error would be a different one.
+            // Only the multihash was rejected, so retry as a foreign CID. This error implies that the text is short
+            // enough to decode, and in a known base.
             Err(ParseCidError::Multihash(refusal)) => match multibase::decode(text) {
                 Ok((_, bytes)) => Self::from_bytes(&bytes),
                 Err(_) => Err(ParseCidError::Multihash(refusal)),

@@ -29,7 +29,7 @@ pub(crate) struct NameHashCollision {
     pub(crate) name: Bytes,
 }
 
-/// The root of a finished trie, or of a part.
+/// The root of a finished trie or subtrie.
 #[derive(Debug)]
 pub(crate) struct TrieRoot {
     pub(crate) cid: Cid,
@@ -45,14 +45,15 @@ impl<'a> HamtBuilder<'a> {
         blocks: &'a mut Vec<BlockWithCid>,
     ) -> Result<TrieRoot, NameHashCollision> {
         let mut entries: Vec<(u64, Entry)> = entries.map(|entry| (hash(&entry.name), entry)).collect();
-        // A stable sort would need memory for half of the entries again.
+        // Sort in place: a stable sort would allocate a buffer for half of the entries.
         entries.sort_unstable_by(|(a, one), (b, other)| (a, &one.name).cmp(&(b, &other.name)));
         let bits =
             (unixfs_options.shard_fanout as u64).clamp(FANOUT_MIN, FANOUT_MAX).next_power_of_two().trailing_zeros();
         Self { unixfs_options, bits, blocks }.shard(&entries, ShardPosition::ROOT, metadata)
     }
 
-    /// Sets or removes `name` at the end of `way`, and adds the rebuilt shards of that path to `blocks`, the root last.
+    /// Sets or removes the entry `name`. `way` lists the shards from the root to the name's bucket; they are rebuilt
+    /// and appended to `blocks`, the root last.
     pub(crate) fn change(
         unixfs_options: &'a UnixFsOptions,
         metadata: Metadata,
@@ -90,7 +91,8 @@ impl<'a> HamtBuilder<'a> {
         Err(no_bucket())
     }
 
-    /// Makes the shard of entries at `position`. The recursion ends when the hash has no bits left.
+    /// Recursively builds the shard at `position` from `entries`. Fails if the hash runs out of bits before the entries
+    /// are separated.
     fn shard(
         &mut self,
         entries: &[(u64, Entry)],
@@ -126,7 +128,7 @@ impl<'a> HamtBuilder<'a> {
             total_size = total_size.saturating_add(size);
             links.push(PbLink { name: Some(name.into()), cid, size: Some(size) });
         }
-        // Kubo drops the zero bytes in front of the bit field.
+        // Strip the bit field's leading zero bytes, as Kubo does.
         let zeros = field.iter().take_while(|byte| **byte == 0).count();
         let message = UnixFs {
             data: Some(Bytes::copy_from_slice(field.get(zeros..).unwrap_or_default())),
@@ -160,7 +162,7 @@ pub(crate) struct ShardPosition {
 impl ShardPosition {
     pub(crate) const ROOT: Self = Self { bits: 0, path: 0 };
 
-    /// The bucket of a hash in a shard at `self`, or `None` after the last bit.
+    /// Returns the bucket for `hash` in the shard at this position, or `None` if the hash has too few bits left.
     pub(crate) fn index(self, hash: u64, bits: u32) -> Option<usize> {
         let behind = u64::BITS.checked_sub(self.bits + bits)?;
         Some(((hash >> behind) & ((1 << bits) - 1)) as usize)
@@ -200,8 +202,8 @@ impl Shard {
     pub(crate) fn open(links: Vec<PbLink>, message: &UnixFs, position: ShardPosition) -> Option<Self> {
         let fanout = message.fanout?;
         let is_usual = fanout.is_power_of_two() && (FANOUT_MIN..=FANOUT_MAX).contains(&fanout);
-        // A shard below the root must cover at least two names. Otherwise a few empty shards could form an enormous
-        // number of paths.
+        // Reject an empty shard below the root, where a shard should cover at least two names. Otherwise a few empty
+        // shards could form an enormous number of paths.
         let is_needless = position != ShardPosition::ROOT && links.is_empty();
         if message.hash_type != Some(MURMUR3) || !is_usual || is_needless {
             return None;
@@ -230,7 +232,7 @@ impl Shard {
         Some(Self { slots, position, bits })
     }
 
-    /// The bucket of `name`, unless empty.
+    /// Returns the content of the bucket that `name` hashes to; `None` if the bucket is empty.
     pub(crate) fn find(&self, name: &[u8]) -> Option<HamtBucket> {
         let index = self.position.index(hash(name), self.bits)?;
         Some(HamtBucket::of(self.slots.get(&index)?.clone(), self.position.below(index, self.bits)))
@@ -241,7 +243,7 @@ impl Shard {
         self.slots.into_iter().map(move |(index, slot)| HamtBucket::of(slot, self.position.below(index, self.bits)))
     }
 
-    /// The entries, and the shards below as entries without a name.
+    /// Iterates over the shard's links. A link to a child shard appears as an entry with an empty name.
     pub(crate) fn slots(&self) -> impl Iterator<Item = &Entry> {
         self.slots.values()
     }
@@ -277,7 +279,7 @@ pub(crate) fn hash(name: &[u8]) -> u64 {
         h1 = (h1 ^ mix1(k1)).rotate_left(27).wrapping_add(h2).wrapping_mul(5).wrapping_add(0x52dc_e729);
         h2 = (h2 ^ mix2(k2)).rotate_left(31).wrapping_add(h1).wrapping_mul(5).wrapping_add(0x3849_5ab5);
     }
-    // Zeros after the tail don't change the hash.
+    // Pad the tail to a full 16-byte block. Zero padding doesn't change the hash.
     let mut padded = [0; 16];
     padded.iter_mut().zip(tail).for_each(|(slot, byte)| *slot = *byte);
     let (k1, k2) = words(&padded);

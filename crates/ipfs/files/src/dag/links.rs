@@ -1,4 +1,4 @@
-//! Links of a block, read by its codec.
+//! Extracts the links from a block, according to its codec.
 
 use std::collections::BTreeSet;
 
@@ -39,7 +39,7 @@ pub enum ReadLinksError {
     /// Not a dag-json value.
     #[error("the block is not valid dag-json")]
     DagJson(#[source] DecodeValueError),
-    /// A link to a block that no store can hold.
+    /// A link's CID has an unsupported hash function, so its target can't be verified or stored.
     #[error("the block links to {cid}, which can't be verified here; pin the block directly")]
     Foreign {
         /// The linked block.
@@ -100,7 +100,8 @@ pub fn links(codec: Codec, bytes: &[u8], limits: LinksLimits) -> Result<Vec<Cid>
     Ok(found.links)
 }
 
-/// Replaces identity CIDs by the stored blocks that they lead to, and keeps the order.
+/// Recursively replaces each identity CID by the links in its inline block, so that only CIDs of stored blocks remain.
+/// Preserves the order.
 ///
 /// # Errors
 ///
@@ -159,7 +160,8 @@ impl LinkCollector {
     }
 }
 
-/// The bytes of a link in a record: a length, the codec as a varint, and the multihash or the inline bytes.
+/// Returns the encoded size of a link in a catalog record: a length byte, the codec as a varint, and the multihash or
+/// the inline bytes.
 fn name_bytes(cid: &Cid) -> usize {
     let target = match cid.target() {
         CidTarget::Stored(multihash) => multihash.as_bytes().len(),
@@ -169,7 +171,7 @@ fn name_bytes(cid: &Cid) -> usize {
 }
 
 impl LinksLimits {
-    /// Only the length of the block limits its links.
+    /// No limits, apart from what fits in the block.
     pub const NONE: Self = Self { links_max: usize::MAX, bytes_max: usize::MAX };
 
     /// The limits for the links that a cluster records per block: enough for any block of up to 4 MiB.

@@ -31,20 +31,19 @@ impl Metadata {
         Self { mode, modified }
     }
 
-    /// The metadata in the message of a root.
+    /// Extracts the metadata from a root node's UnixFS message.
     #[must_use]
     pub const fn of(message: &UnixFs) -> Self {
         Self::new(message.mode, message.modified)
     }
 
-    /// The reason, if any, why a new member of `group` must not claim a store with `label`. Any label, even a damaged
-    /// one, is a reason to refuse a bootstrap.
+    /// Whether neither a mode nor a modification time is set.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
         self.mode.is_none() && self.modified.is_none()
     }
 
-    /// The message with this mode and time in place of its own.
+    /// Returns `message` with its mode and modification time replaced by these.
     pub(crate) fn onto(self, message: UnixFs) -> UnixFs {
         UnixFs { mode: self.mode, modified: self.modified, ..message }
     }

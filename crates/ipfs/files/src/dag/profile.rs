@@ -19,15 +19,15 @@ use blockraft_blocks::{Block, Cid};
 pub struct UnixFsProfile {
     /// Version of the CIDs of dag-pb blocks. Raw blocks always have a CIDv1.
     pub cid_version: CidVersion,
-    /// Bytes of a file in a leaf; 0 counts as 1.
+    /// The number of file bytes per leaf with the fixed-size chunker; 0 is treated as 1.
     pub chunk_bytes: usize,
-    /// Most links in a node of a file; less than 2 counts as 2.
+    /// The maximum number of links per node of a file; values below 2 are treated as 2.
     pub links_per_node: usize,
     /// Form of the leaves.
     pub leaves: LeafFormat,
     /// How a directory's size is measured when deciding whether to shard it.
     pub directory_measure: DirectorySizeMethod,
-    /// Largest directory in a single block, in bytes by `directory_measure`.
+    /// The maximum size in bytes of an unsharded directory, as measured by `directory_measure`.
     pub directory_bytes_max: usize,
 }
 
@@ -43,9 +43,9 @@ pub enum LeafFormat {
 /// How a directory's size is measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum DirectorySizeMethod {
-    /// Bytes of all names and CIDs.
+    /// The total length of all entry names and CIDs.
     NamesAndCids,
-    /// Bytes of the block.
+    /// The length of the encoded directory block.
     Block,
 }
 

@@ -44,7 +44,7 @@ pub(crate) enum WireError {
 }
 
 impl<'a> FieldReader<'a> {
-    /// The fields of `bytes`, with offsets from `offset` on.
+    /// Creates a reader for the fields in `bytes`, which starts at `offset` in the outermost message.
     pub(crate) const fn new(bytes: &'a [u8], offset: usize) -> Self {
         Self { rest: bytes, offset }
     }
@@ -77,10 +77,11 @@ impl<'a> FieldReader<'a> {
         self.rest.is_empty()
     }
 
-    /// Reads a varint in any length up to ten bytes, as protobuf has no shortest form.
+    /// Reads a varint of up to ten bytes. Overlong encodings are accepted, because protobuf doesn't require the
+    /// shortest form.
     #[inline]
     pub(crate) fn varint(&mut self) -> Result<u64, WireError> {
-        // Keys and most lengths take one byte.
+        // Fast path: field keys and most lengths fit in one byte.
         if let Some((&byte, rest)) = self.rest.split_first()
             && byte < 0x80
         {
@@ -123,25 +124,25 @@ impl<'a> FieldReader<'a> {
     }
 }
 
-/// Writes a field with a number.
+/// Writes `value` as a varint field with the field number `number`.
 pub(crate) fn push_varint_field(message: &mut Vec<u8>, number: u64, value: u64) {
     push_varint(message, number << 3);
     push_varint(message, value);
 }
 
-/// Writes a field with bytes.
+/// Writes `bytes` as a length-delimited field with the field number `number`.
 pub(crate) fn push_bytes_field(message: &mut Vec<u8>, number: u64, bytes: &[u8]) {
     push_bytes_header(message, number, bytes.len());
     message.extend_from_slice(bytes);
 }
 
-/// Writes the beginning of a field, which `length` bytes must follow.
+/// Writes the key and length of a length-delimited field. The caller must then append `length` bytes.
 pub(crate) fn push_bytes_header(message: &mut Vec<u8>, number: u64, length: usize) {
     push_varint(message, number << 3 | 2);
     push_varint(message, length as u64);
 }
 
-/// Writes a number in the shortest form.
+/// Writes `number` as a varint, in the shortest encoding.
 #[inline]
 pub(crate) fn push_varint(message: &mut Vec<u8>, number: u64) {
     match u8::try_from(number) {
@@ -152,5 +153,5 @@ pub(crate) fn push_varint(message: &mut Vec<u8>, number: u64) {
     }
 }
 
-/// The length of 64 bits in groups of seven.
+/// The maximum length of a varint in bytes: 64 bits, at seven bits per byte.
 const VARINT_BYTES_MAX: u32 = 10;

@@ -9,11 +9,11 @@ pub enum Step<T> {
     /// The blocks to supply, most urgent first. The read can continue with the first alone; the others save round
     /// trips.
     Need(Vec<Cid>),
-    /// A result.
+    /// The step's result; no more blocks are needed for it.
     Ready(T),
 }
 
-/// A CID, and the bytes once known.
+/// A block that a reader needs: its CID, and its bytes once they have been supplied.
 #[derive(Clone, Debug)]
 pub(crate) struct WantedBlock {
     cid: Cid,
@@ -21,7 +21,7 @@ pub(crate) struct WantedBlock {
 }
 
 impl WantedBlock {
-    /// Asks for `cid`. Bytes inside of an identity CID are known at once.
+    /// Creates a request for `cid`. An identity CID contains its bytes, so they are available immediately.
     pub(crate) fn new(cid: Cid) -> Self {
         let bytes = match cid.target() {
             CidTarget::Stored(_) => None,
@@ -38,7 +38,7 @@ impl WantedBlock {
         self.bytes.as_ref()
     }
 
-    /// Takes the bytes of `block` if the CID names the block.
+    /// Stores the bytes of `block` if it is the wanted block, and ignores it otherwise.
     pub(crate) fn give(&mut self, block: &Block) {
         if self.cid.multihash() == Some(block.multihash()) {
             self.bytes = Some(block.bytes().clone());

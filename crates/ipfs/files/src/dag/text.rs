@@ -2,17 +2,18 @@
 
 use std::borrow::Cow;
 
-/// The rule for invalid text.
+/// How a reader handles strings that aren't valid UTF-8.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum InvalidUtf8Policy {
-    /// An error: a value has to keep its text.
+    /// Invalid text is an error. Used when decoding values, whose strings must not be altered.
     Refused,
-    /// Replaced by U+FFFD: links don't depend on text, and Filecoin's blocks keep bytes in text.
+    /// Invalid text is replaced by U+FFFD. Used for link extraction, which doesn't depend on strings: Filecoin's blocks
+    /// store binary data in them.
     Replaced,
 }
 
 impl InvalidUtf8Policy {
-    /// The text of `bytes`; `None` if the text is refused.
+    /// Decodes `bytes` as UTF-8; `None` if they are invalid and the policy is `Refused`.
     pub(crate) fn read(self, bytes: &[u8]) -> Option<Cow<'_, str>> {
         match self {
             Self::Refused => str::from_utf8(bytes).ok().map(Cow::Borrowed),
@@ -20,7 +21,7 @@ impl InvalidUtf8Policy {
         }
     }
 
-    /// The character in place of a lone surrogate; `None` if the text is refused.
+    /// The character that replaces an unpaired UTF-16 surrogate; `None` if the policy is `Refused`.
     pub(crate) fn replacement(self) -> Option<char> {
         (self == Self::Replaced).then_some(char::REPLACEMENT_CHARACTER)
     }

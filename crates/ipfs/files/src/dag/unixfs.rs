@@ -23,13 +23,13 @@ pub struct UnixFs {
     pub kind: UnixFsKind,
     /// Bytes of a file, target of a symlink, or bit field of a shard.
     pub data: Option<Bytes>,
-    /// Bytes of a file below the node, own data included.
+    /// The number of file bytes in this node and its descendants.
     pub file_size: Option<u64>,
-    /// Bytes of a file below a link, in the order of the links.
+    /// The number of file bytes under each link, in link order.
     pub block_sizes: Vec<u64>,
     /// Hash function of a sharded directory, as a multicodec number.
     pub hash_type: Option<u64>,
-    /// Buckets of a shard.
+    /// The number of buckets in a HAMT shard.
     pub fanout: Option<u64>,
     /// POSIX permissions in the lower 12 bits.
     pub mode: Option<u32>,
@@ -46,7 +46,7 @@ pub enum UnixFsKind {
     Directory,
     /// A file, or a part of a file.
     File,
-    /// A MIME type beside a file; unused today.
+    /// A legacy node that attaches a MIME type to a file; no longer used.
     Metadata,
     /// A symbolic link.
     Symlink,
@@ -67,13 +67,13 @@ pub struct UnixFsTime {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum DecodeUnixFsError {
-    /// No protobuf message.
+    /// The data isn't a valid protobuf message.
     #[error("byte {offset}: not a valid UnixFS message")]
     Malformed {
         /// Offset within the data.
         offset: usize,
     },
-    /// A known field with another wire type.
+    /// A known field has the wrong wire type.
     #[error("byte {offset}: UnixFS field {number} has the wrong wire type")]
     FieldType {
         /// Offset within the data.
@@ -93,7 +93,7 @@ pub enum DecodeUnixFsError {
 }
 
 impl UnixFs {
-    /// A message with a kind alone.
+    /// Creates a message of `kind`, with no other field set.
     #[must_use]
     pub const fn new(kind: UnixFsKind) -> Self {
         Self {
@@ -133,7 +133,7 @@ impl UnixFs {
                 }
                 (HASH_TYPE, FieldValue::Varint(hash)) => message.hash_type = Some(hash),
                 (FANOUT, FieldValue::Varint(fanout)) => message.fanout = Some(fanout),
-                // Protobuf cuts a longer number to the field's 32 bits.
+                // Truncate a larger value to the field's 32 bits, as protobuf specifies.
                 (MODE, FieldValue::Varint(mode)) => message.mode = Some(mode as u32),
                 (MODIFIED, FieldValue::Bytes { bytes, offset }) => message.modified = decode_time(bytes, offset)?,
                 (KIND..=MODIFIED, _) => return Err(DecodeUnixFsError::FieldType { offset, number }),
@@ -144,7 +144,7 @@ impl UnixFs {
         Ok(message)
     }
 
-    /// The bytes as in kubo: fields by number, repeated numbers unpacked.
+    /// Encodes the message as Kubo does: in field number order, with repeated fields unpacked.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let data_bytes = self.data.as_ref().map_or(0, Bytes::len);
@@ -209,7 +209,7 @@ fn decode_time(bytes: &[u8], offset: usize) -> Result<Option<UnixFsTime>, Decode
             _ => {}
         }
     }
-    // The specification also forbids an explicitly encoded zero.
+    // Nanoseconds must be below one second. The specification also forbids encoding them as an explicit zero.
     let is_valid = nanoseconds.is_none_or(|nanoseconds| (1..1_000_000_000).contains(&nanoseconds));
     let time = seconds.map(|seconds| UnixFsTime { seconds, nanoseconds: nanoseconds.unwrap_or(0) });
     Ok(time.filter(|_| is_valid))

@@ -31,13 +31,15 @@ pub struct UnixFsOptions {
     pub hash: HashCode,
     /// The shape of a file's tree.
     pub layout: DagLayout,
-    /// Where a file is cut into leaves.
+    /// The algorithm that splits a file into leaf blocks.
     pub chunker: Chunker,
     /// Blocks of at most this length, and of at most 128 bytes, become identity CIDs. The builders don't return them.
     pub inline_bytes_max: Option<usize>,
-    /// A directory with more entries is sharded, even below the profile's size.
+    /// The maximum number of entries in an unsharded directory. A directory with more is sharded even if it is within
+    /// the profile's size limit.
     pub directory_links_max: Option<usize>,
-    /// Buckets of a shard: a power of two from 8 to 1,024. Another number counts as the next such one.
+    /// The number of buckets per HAMT shard: a power of two from 8 to 1,024. Other values are clamped to that range and
+    /// rounded up.
     pub shard_fanout: usize,
 }
 
@@ -56,33 +58,33 @@ pub enum DagLayout {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum UnixFsOptionsError {
-    /// The text names no chunker.
+    /// The chunker string isn't recognised.
     #[error("chunker {text:?} is not supported: use size-BYTES, buzhash, rabin, rabin-AVG or rabin-MIN-AVG-MAX")]
     Chunker {
-        /// The text.
+        /// The rejected chunker string.
         text: String,
     },
     /// The chunks would be empty, or not fit a block.
     #[error("chunker {text:?} is not supported: a chunk has 1 to {bytes_max} bytes")]
     ChunkBytes {
-        /// The text.
+        /// The rejected chunker string.
         text: String,
-        /// The longest possible chunk.
+        /// The maximum chunk size in bytes.
         bytes_max: usize,
     },
     /// The lengths of `rabin` are too small, or out of order.
     #[error("chunker {text:?} is not supported: it needs 16 <= MIN < AVG < MAX, and MIN is AVG/3 by default")]
     RabinBytes {
-        /// The text.
+        /// The rejected chunker string.
         text: String,
     },
     /// Too few or too many links in a node of a file.
     #[error("option max-file-links must be from 2 to {FILE_LINKS_MAX}")]
     FileLinks,
-    /// An identity CID can't be that long.
+    /// The inline limit is larger than an identity CID can store.
     #[error("option inline-limit must be at most {INLINE_BYTES_MAX} bytes")]
     InlineBytes,
-    /// A shard can't have that many buckets.
+    /// The HAMT fanout isn't a power of two from 8 to 1,024.
     #[error("option max-hamt-fanout must be a power of two from {FANOUT_MIN} to {FANOUT_MAX}")]
     Fanout,
 }
@@ -102,11 +104,11 @@ impl UnixFsOptions {
         }
     }
 
-    /// Takes a text of `ipfs add --chunker`. An empty text and `default` change nothing.
+    /// Sets the chunker from a value of `ipfs add --chunker`. An empty string and `default` change nothing.
     ///
     /// # Errors
     ///
-    /// [`UnixFsOptionsError`] for an unknown text, or if a leaf could be longer than `block_bytes_max`.
+    /// [`UnixFsOptionsError`] for an unknown chunker, or if a leaf could be longer than `block_bytes_max`.
     pub fn set_chunker(&mut self, text: &str, block_bytes_max: usize) -> Result<(), UnixFsOptionsError> {
         let number = |word: &str, label: &str| {
             let digits = word.strip_prefix(label).unwrap_or(word);
@@ -141,7 +143,7 @@ impl UnixFsOptions {
         Ok(())
     }
 
-    /// Takes the number of `ipfs add --max-file-links`.
+    /// Sets the maximum number of links per file node, like `ipfs add --max-file-links`.
     ///
     /// # Errors
     ///
@@ -152,7 +154,7 @@ impl UnixFsOptions {
         Ok(())
     }
 
-    /// Turns inlining on, with the number of `ipfs add --inline-limit`; by default 32.
+    /// Enables inlining of blocks of up to `bytes_max` bytes (32 by default), like `ipfs add --inline-limit`.
     ///
     /// # Errors
     ///
@@ -163,12 +165,13 @@ impl UnixFsOptions {
         Ok(())
     }
 
-    /// Takes the number of `ipfs add --max-directory-links`; 0 is no limit.
+    /// Sets the maximum number of entries in an unsharded directory, like `ipfs add --max-directory-links`; 0 means no
+    /// limit.
     pub fn set_directory_links(&mut self, links: u64) {
         self.directory_links_max = usize::try_from(links).ok().filter(|links| *links != 0);
     }
 
-    /// Takes the number of `ipfs add --max-hamt-fanout`; 0 changes nothing.
+    /// Sets the number of buckets per HAMT shard, like `ipfs add --max-hamt-fanout`; 0 changes nothing.
     ///
     /// # Errors
     ///
@@ -182,7 +185,7 @@ impl UnixFsOptions {
         Ok(())
     }
 
-    /// Bytes of the shortest chunk, apart from the last of a file. At least 1.
+    /// The minimum chunk size in bytes, at least 1. A file's last chunk may be shorter.
     #[must_use]
     pub fn chunk_bytes_min(&self) -> usize {
         (*self.chunker.lengths(self.profile.chunk_bytes).start()).max(1)
@@ -193,7 +196,7 @@ impl UnixFsOptions {
         self.name(Codec::DAG_PB, Block::hash(self.hash, Bytes::from(bytes)))
     }
 
-    /// Adds the CID of a block.
+    /// Pairs `block` with the CID that these options give it: an identity CID, a CIDv0 or a CIDv1.
     pub(crate) fn name(&self, codec: Codec, block: Block) -> BlockWithCid {
         let is_small = self.inline_bytes_max.is_some_and(|bytes_max| block.bytes().len() <= bytes_max);
         let inlined = if is_small { identity(codec, block.bytes()) } else { None };
@@ -223,7 +226,7 @@ impl Default for UnixFsOptions {
 /// The identity CID of a block, unless the block is too long.
 fn identity(codec: Codec, bytes: &[u8]) -> Option<Cid> {
     let mut cid = Vec::new();
-    // Version, codec, hash function and length.
+    // The CID's prefix: version 1, the codec, the identity hash code 0, and the length.
     for number in [1, codec.0, 0, bytes.len() as u64] {
         push_varint(&mut cid, number);
     }
@@ -240,7 +243,7 @@ const FILE_LINKS_MAX: usize = 10_000;
 /// The average chunk size of `rabin` without parameters.
 const RABIN_AVERAGE_BYTES: usize = 256 << 10;
 
-/// The fewest buckets of a shard: a byte of the bit field.
+/// The minimum number of buckets per HAMT shard, which fills one byte of the shard's bit field.
 pub(crate) const FANOUT_MIN: u64 = 8;
 
 /// The maximum number of buckets of a readable shard, as in kubo.

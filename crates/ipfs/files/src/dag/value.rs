@@ -27,35 +27,35 @@ pub enum Value {
     Null,
     /// True or false.
     Bool(bool),
-    /// A whole number. Codecs take -2^64 to 2^64 - 1.
+    /// An integer. The codecs support -2^64 to 2^64 - 1.
     Integer(i128),
-    /// Any other number. Codecs take finite numbers only.
+    /// A floating-point number. The codecs support only finite values.
     Float(f64),
     /// UTF-8 text.
     Text(String),
     /// Bytes.
     Bytes(Vec<u8>),
-    /// Values by position.
+    /// A list of values.
     List(Vec<Self>),
-    /// Values by name.
+    /// A map from string keys to values.
     Map(Map),
     /// A link to a block.
     Link(Box<Cid>),
-    /// A link to a block that can't be verified here.
+    /// A link whose CID has an unsupported hash function, so its target can't be verified.
     ForeignLink(UnsupportedHashCid),
 }
 
-/// Values by name, ordered by the bytes of the names. No name occurs twice.
+/// An IPLD map: unique string keys with their values, sorted bytewise by key.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Map {
-    // Sorted by name: a vector takes a fraction of a tree's memory for the small maps that blocks consist of.
+    // Sorted by key. Blocks consist of small maps, for which a `Vec` takes much less memory than a tree.
     entries: Vec<(String, Value)>,
 }
 
-/// Where a path through one value ended.
+/// The result of resolving a path within a single block's value.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct ResolvedValue<'v, 's> {
-    /// The last value: a link if steps remain.
+    /// The value that the path reached. It is a link if `rest` isn't empty.
     pub value: &'v Value,
     /// The remaining path segments, which apply to the linked block.
     pub rest: &'s [&'s str],
@@ -67,7 +67,7 @@ pub struct ResolvedValue<'v, 's> {
 pub struct NoSuchPathSegment {
     /// The missing name or index.
     pub step: String,
-    /// The number of steps before.
+    /// The number of path segments resolved before this one.
     pub taken: usize,
 }
 
@@ -94,7 +94,7 @@ pub enum DecodeValueError {
     Forbidden {
         /// The offset.
         at: usize,
-        /// The form's name.
+        /// A description of the forbidden construct.
         found: &'static str,
     },
     /// Text that isn't UTF-8.
@@ -103,7 +103,7 @@ pub enum DecodeValueError {
         /// The offset.
         at: usize,
     },
-    /// A link with a refused CID.
+    /// A link's CID is invalid or unsupported.
     #[error("byte {at}: the link's CID is invalid or unsupported")]
     Link {
         /// The offset.
@@ -126,7 +126,7 @@ pub enum DecodeValueError {
     /// A map has the same key twice.
     #[error("a map has the key {name:?} twice")]
     RepeatedName {
-        /// The name.
+        /// The duplicate key.
         name: String,
     },
     /// Bytes after the value.
@@ -156,7 +156,7 @@ pub enum EncodeValueError {
 }
 
 impl Value {
-    /// The value that a path step selects: a map's name, or a list's index in decimal digits.
+    /// Returns the child that the path segment `step` selects: a map key, or a decimal list index.
     #[must_use]
     pub fn step(&self, step: &str) -> Option<&Self> {
         match self {
@@ -331,7 +331,7 @@ pub(crate) fn build<'a>(mut events: impl EventReader<'a>) -> Result<Value, Decod
     root.ok_or(DecodeValueError::Truncated { at: events.at() })
 }
 
-/// A list or map whose end is yet to come.
+/// A list or map that is still being decoded.
 enum PartialContainer {
     List(Vec<Value>),
     Map { entries: Vec<(String, Value)>, name: String },
@@ -340,5 +340,5 @@ enum PartialContainer {
 /// The maximum nesting depth of lists and maps in a block.
 pub const DEPTH_MAX: usize = 1024;
 
-/// The maximum number of values that a decoded block may have, names and ends of lists and maps included.
+/// The maximum number of items in a decoded block. Each value, map key, and end of a list or map counts as one item.
 pub const ITEMS_MAX: usize = 1 << 20;

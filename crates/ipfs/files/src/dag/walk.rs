@@ -46,7 +46,7 @@ use crate::dag::links::{LinksLimits, ReadLinksError, links};
 #[derive(Debug)]
 pub struct DagWalk {
     options: WalkOptions,
-    /// Depth-first order, the next one last.
+    /// A stack of the links still to visit in depth-first order; the next is last.
     pending: Vec<PendingVisit>,
     /// The visited CIDs, normalised to CIDv1 unless `is_by_cid` is set.
     seen: BTreeSet<Cid>,
@@ -65,17 +65,17 @@ pub struct DagWalk {
 /// The scope and limits of a [`DagWalk`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WalkOptions {
-    /// Where the walk ends.
+    /// Whether the walk visits only the roots, or all blocks reachable from them.
     pub scope: DagScope,
-    /// The treatment of a second link to a block.
+    /// Whether a block that is linked several times is visited again.
     pub repeats: DuplicatePolicy,
     /// The treatment of blocks with an unknown codec.
     pub unknown_codecs: UnknownCodecPolicy,
-    /// Budgets. Beyond any budget the walk fails.
+    /// Limits on the walk's depth, blocks, bytes and links. The walk fails if it exceeds any of them.
     pub budgets: WalkLimits,
     /// Limits on the links of each block.
     pub links: LinksLimits,
-    /// The maximum number of blocks that the walk wants at a time.
+    /// The maximum number of block requests in flight at once.
     pub parallel: usize,
     /// The memory limit for blocks that arrive before the walk reaches them. Blocks in flight don't count.
     pub ahead_bytes: usize,
@@ -83,7 +83,8 @@ pub struct WalkOptions {
     pub remembered_max: usize,
 }
 
-/// Where a [`DagWalk`] ends: `dag-scope` of a trustless gateway. (`entity` depends on UnixFS.)
+/// Which blocks a [`DagWalk`] visits, like a trustless gateway's `dag-scope` parameter. The scope `entity` isn't
+/// offered here, because it depends on UnixFS.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum DagScope {
     /// Only the roots are visited.
@@ -93,13 +94,14 @@ pub enum DagScope {
     All,
 }
 
-/// The treatment of a second link to a block: `dups` of a trustless gateway.
+/// Whether a block that is linked several times is visited again, like a trustless gateway's `dups` parameter.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum DuplicatePolicy {
     /// A single visit per multihash and codec.
     #[default]
     Skipped,
-    /// A visit for every link. Small DAGs can have very many paths: set budgets.
+    /// A block is visited once for every link to it. Even a small DAG can have a huge number of paths, so set
+    /// `WalkLimits`.
     Visited,
 }
 
@@ -118,7 +120,7 @@ pub enum UnknownCodecPolicy {
 pub struct WalkLimits {
     /// The maximum number of links between a root and a block.
     pub depth: Option<u32>,
-    /// The most visited blocks.
+    /// The maximum number of blocks to visit.
     pub blocks: Option<u64>,
     /// The maximum number of bytes of visited blocks.
     pub bytes: Option<u64>,
@@ -131,7 +133,7 @@ pub struct WalkLimits {
 pub enum VisitedBlock {
     /// A block.
     Block {
-        /// The CID in the link, or the root.
+        /// The CID by which the walk reached the block, from a link or from the list of roots.
         cid: Cid,
         /// The block.
         block: Block,
@@ -142,7 +144,7 @@ pub enum VisitedBlock {
     },
     /// A block that the caller doesn't have. The walk continues without it.
     Missing {
-        /// The CID in the link, or the root.
+        /// The CID by which the walk reached the block, from a link or from the list of roots.
         cid: Cid,
         /// The number of links from the root.
         depth: u32,
@@ -161,17 +163,17 @@ pub enum WalkError {
         /// The cause.
         source: ReadLinksError,
     },
-    /// A budget is spent.
+    /// The walk exceeded one of its `WalkLimits`.
     #[error("the DAG traversal at {cid} exceeds the limit of {budget} {of}")]
     Budget {
         /// The first block beyond the budget.
         cid: Box<Cid>,
-        /// The limited quantity.
+        /// What the limit counts, such as `blocks` or `bytes`.
         of: &'static str,
-        /// The budget.
+        /// The value of the exceeded limit.
         budget: u64,
     },
-    /// More links than the walk may remember.
+    /// The walk would have to track more than `remembered_max` visited and pending links.
     #[error(
         "the DAG traversal must track more than {remembered_max} links; traverse smaller parts, or raise the limit"
     )]
@@ -225,7 +227,8 @@ impl DagWalk {
         self.wanted_up_to(usize::MAX)
     }
 
-    /// As [`wanted`](Self::wanted), but at most `blocks`. The next block in order is wanted in any case.
+    /// As [`wanted`](Self::wanted), but returns at most `blocks` blocks. The block for the next visit is requested even
+    /// if `blocks` is 0.
     pub(crate) fn wanted_up_to(&mut self, blocks: usize) -> Vec<Multihash> {
         let mut wanted = Vec::new();
         let mut is_next = true;
@@ -246,7 +249,7 @@ impl DagWalk {
         wanted
     }
 
-    /// Takes a wanted block. Other blocks are dropped.
+    /// Supplies a block that the walk requested. Any other block is dropped.
     pub fn supply(&mut self, block: Block) {
         if let Some(request_state @ BlockRequestState::Awaited) = self.asked.get_mut(block.multihash()) {
             self.in_flight -= 1;
@@ -263,8 +266,9 @@ impl DagWalk {
         }
     }
 
-    /// Counts `cid` as visited: the walk stops there, unless repeats are visited too. For blocks that were sent before,
-    /// or DAGs that are known to be complete. To be called before the walk begins.
+    /// Marks `cid` as visited, so that the walk skips it and doesn't follow its links, unless the policy is to visit
+    /// duplicates. Use it for blocks that were already sent, or DAGs known to be complete. Call it before the walk
+    /// begins.
     pub fn skip(&mut self, cid: &Cid) {
         self.seen.extend(self.key(cid));
     }
@@ -275,14 +279,14 @@ impl DagWalk {
         self.seen.clear();
     }
 
-    /// Drops the supplied blocks, and forgets the requests. All of them are wanted again.
+    /// Drops the buffered blocks and forgets the outstanding requests. The walk will request all of these blocks again.
     pub(crate) fn drop_blocks(&mut self) {
         self.asked.clear();
         self.in_flight = 0;
         self.held_bytes = 0;
     }
 
-    /// Leaves out `links`, the links of the latest visit. To be called directly after that visit.
+    /// Skips the children of the block just visited. Pass that block's `links`, directly after the visit.
     pub fn prune(&mut self, links: &[Cid]) {
         self.pending.truncate(self.pending.len().saturating_sub(links.len()));
     }
@@ -293,7 +297,7 @@ impl DagWalk {
         self.pending.len()
     }
 
-    /// Removes all pending links but the next `keep`, and returns them with their depths, the last in order first.
+    /// Removes all pending links except the next `keep`, and returns them with their depths, in reverse visiting order.
     pub(crate) fn take_last(&mut self, keep: usize) -> impl Iterator<Item = (Cid, u32)> + use<> {
         let kept = self.pending.drain(self.pending.len().saturating_sub(keep)..).collect();
         let taken: Vec<PendingVisit> = std::mem::replace(&mut self.pending, kept);
@@ -415,7 +419,8 @@ impl DagWalk {
         }
         let found = match (links(cid.codec(), bytes, self.options.links), self.options.unknown_codecs) {
             (Ok(found), _) => found,
-            // Earlier releases export any bytes under the codec dag-jose.
+            // Treat an invalid dag-jose block as a leaf too, because earlier releases export such blocks whatever their
+            // bytes are.
             (Err(ReadLinksError::UnknownCodec { .. } | ReadLinksError::DagJose(_)), UnknownCodecPolicy::Leaves) => {
                 Vec::new()
             }
@@ -437,7 +442,7 @@ fn check(cid: &Cid, of: &'static str, budget: Option<u64>, spent: u64) -> Result
     }
 }
 
-/// The memory of a waiting block, map entry included.
+/// Estimates the memory that a buffered block uses, including its map entry.
 fn held_bytes(block: &Block) -> usize {
     block.bytes().len() + 256
 }

@@ -26,7 +26,7 @@ pub enum AddPathError {
     /// The paths don't form a valid tree.
     #[error(transparent)]
     Tree(#[from] TreeError),
-    /// The blocks can't be put.
+    /// The blocks can't be stored.
     #[error(transparent)]
     Access(#[from] BlockAccessError),
 }
@@ -118,7 +118,8 @@ async fn add_found(
     if let Some(file) = cached.as_mut().and_then(|(key, cache)| cache.reuse(key, found.status.len())) {
         return Ok(file);
     }
-    // A link or a pipe may have replaced a regular file since the scan.
+    // A symlink or a pipe may have replaced the regular file since the scan, so don't follow links or block while
+    // opening it.
     let flags = if found.status.is_file() { OFlags::NOFOLLOW | OFlags::NONBLOCK } else { OFlags::empty() };
     let file = File::options().read(true).custom_flags(flags.bits().cast_signed()).open(&found.on_disk).await?;
     let mut blocks = Vec::new();

@@ -23,10 +23,10 @@ use crate::disk::unfinished::UnfinishedPath;
 use crate::offload::offload;
 use crate::tree::TreeOptions;
 
-/// The files of the last runs of [`insert_changed`](crate::disk::insert_changed).
+/// A persistent cache of the CIDs of files added by recent runs of [`insert_changed`](crate::disk::insert_changed).
 ///
 /// A file counts as unchanged if its path below the top directory, its inode, length, modification time and change
-/// time, and the options are the same. Memory holds the multihashes of all blocks.
+/// time, and the options are the same. The multihashes of all cached files' blocks are kept in memory.
 #[derive(Debug)]
 pub struct FileCache {
     path: PathBuf,
@@ -61,8 +61,8 @@ impl FileCache {
         opening.map(|(known, path)| Self { path, known, added: Vec::new(), opened, reused: (0, 0) })
     }
 
-    /// Forgets the files of which `access` lacks a block. Call it before adding to a store, and in a cluster inside of
-    /// [`keep()`](crate::keep()).
+    /// Removes from the cache every file that has a block missing from `access`. Call it before adding to a store, and
+    /// in a cluster inside of [`keep()`](crate::keep()).
     ///
     /// # Errors
     ///
@@ -86,7 +86,7 @@ impl FileCache {
         Ok(())
     }
 
-    /// The number of files that weren't read, and their bytes.
+    /// The number of files that were taken from the cache instead of being read, and their total size in bytes.
     #[must_use]
     pub const fn reused(&self) -> (u64, u64) {
         self.reused
@@ -98,7 +98,7 @@ impl FileCache {
     ///
     /// # Errors
     ///
-    /// The file can't be written, and keeps its content.
+    /// The cache file can't be written. Its previous content is then unchanged.
     pub async fn save(self) -> io::Result<()> {
         offload(move || {
             // Records age only in runs that add records, since only those make the cache grow.
@@ -134,13 +134,15 @@ impl FileCache {
         let below = found.in_tree.slice(found.in_tree.iter().position(|byte| *byte == b'/').unwrap_or(0)..);
         let key_of = |path: &Bytes| {
             let file = (path, status.ino(), bytes, found.own, changed);
-            // If a release prints these values differently, the files are read once more.
+            // The key hashes `Debug` output. If a release changes that output, the only cost is that the files are read
+            // once more.
             digest(
                 format!("{file:?} {:?} {:?}", options.unixfs_options(), options.stored_metadata(found.own)).as_bytes(),
             )
         };
         let key = is_settled.then(|| key_of(&below))?;
-        // The keys of release 0.3.0 include the top directory's name.
+        // Release 0.3.0 included the top directory's name in the key. If a record exists under that old key, move it to
+        // the new key.
         if !self.known.contains_key(key.as_bytes())
             && let Some(record) = self.known.remove(key_of(&found.in_tree).as_bytes())
         {
@@ -196,7 +198,7 @@ fn read(path: &Path) -> io::Result<HashMap<Bytes, CacheRecord>> {
     Ok(from_fn(record).collect())
 }
 
-/// Takes fields up to an empty one.
+/// Consumes length-prefixed fields from `bytes`, up to the empty field that ends a record.
 fn fields(bytes: &mut Bytes) -> impl Iterator<Item = Bytes> {
     from_fn(|| {
         let length = bytes.first().map(|length| usize::from(*length)).filter(|length| *length < bytes.len())?;
@@ -209,7 +211,7 @@ fn push_field(bytes: &mut Vec<u8>, field: &[u8]) {
     bytes.extend_from_slice(field);
 }
 
-/// Empties `asked`.
+/// Drains `asked`, a list of (cache key, block) pairs, and returns the keys whose block is missing from `access`.
 async fn keys_of_absent<A: BlockAccess + ?Sized>(
     access: &A,
     asked: &mut Vec<(Bytes, Multihash)>,

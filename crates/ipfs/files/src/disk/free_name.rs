@@ -11,7 +11,7 @@ pub(super) fn rename_if_free(copy: &Path, target: &Path) -> io::Result<()> {
         use rustix::io::Errno;
 
         let renamed = renameat_with(CWD, copy, CWD, target, RenameFlags::NOREPLACE);
-        // Some file systems don't know the flag.
+        // Fall back to the portable rename if the file system doesn't support `NOREPLACE`.
         if !matches!(renamed, Err(Errno::INVAL | Errno::NOSYS | Errno::NOTSUP)) {
             return renamed.map_err(io::Error::from);
         }
@@ -19,8 +19,9 @@ pub(super) fn rename_if_free(copy: &Path, target: &Path) -> io::Result<()> {
     rename_portably(copy, target)
 }
 
-/// A hard link never replaces anything, and a renamed directory replaces an empty directory at most. Only a file system
-/// without hard links can lose a file that appears between the check and the renaming.
+/// Renames without replacing `target`, where `NOREPLACE` is unavailable. Files and symlinks are hard-linked, which
+/// never replaces anything; renaming a directory can replace only an empty directory. Only on a file system without
+/// hard links can a file created between the check and the rename be overwritten.
 fn rename_portably(copy: &Path, target: &Path) -> io::Result<()> {
     if !fs::symlink_metadata(copy)?.is_dir() && fs::hard_link(copy, target).is_ok() {
         return fs::remove_file(copy);

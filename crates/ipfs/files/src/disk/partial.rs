@@ -17,7 +17,7 @@ use crate::dag::node::UnixFsNode;
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 use crate::offload::{SHORT_BYTES_MAX, offload_if};
 
-/// How a file on the disk relates to the file of a DAG.
+/// Whether a file on disk equals the file in a DAG, is a prefix of it, or differs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FileComparison {
     Whole,
@@ -25,7 +25,7 @@ pub(super) enum FileComparison {
     Other,
 }
 
-/// A plain file that was found at the target.
+/// An existing regular file at the restore target, which may be a partial download.
 pub(super) struct PartialFile {
     pub(super) file: Arc<File>,
     pub(super) length: u64,
@@ -39,7 +39,7 @@ impl PartialFile {
         root: &Cid,
     ) -> io::Result<Result<FileComparison, CatError>> {
         let (mut offset, is_over) = self.hashed_bytes(access, root).await?;
-        // One more byte shows whether the DAG's file is longer.
+        // Read one byte past the local file's length, to detect whether the DAG's file is longer.
         let mut pieces = cat(access, root.clone(), offset..self.length.saturating_add(1)).boxed();
         while !is_over && let Some(piece) = pieces.next().await {
             let piece = match piece {
@@ -59,8 +59,8 @@ impl PartialFile {
         Ok(Ok(if offset == self.length { FileComparison::Whole } else { FileComparison::Other }))
     }
 
-    /// The length of the file's prefix that matches the hashes of the leaves, and whether the DAG ends there. Stops at
-    /// any block that is absent or unusual.
+    /// Returns the length of the local file's prefix that matches the DAG's leaf hashes, and whether that prefix covers
+    /// the whole DAG. Stops at any block that is absent or can't be checked this way.
     async fn hashed_bytes(&self, access: &dyn BlockAccess, root: &Cid) -> io::Result<(u64, bool)> {
         let mut offset = 0;
         let mut parts = vec![(root.clone(), self.length, 0)];
@@ -88,7 +88,7 @@ impl PartialFile {
     }
 }
 
-/// Whether `cid` names these bytes, raw or as Kubo wraps them.
+/// Whether `cid` is the CID of a leaf with these bytes, either as a raw block or wrapped in dag-pb as Kubo does.
 fn is_leaf(cid: &Cid, bytes: Vec<u8>) -> bool {
     let Some(name) = cid.multihash() else { return false };
     if cid.codec() != Codec::DAG_PB {
@@ -102,7 +102,8 @@ fn is_leaf(cid: &Cid, bytes: Vec<u8>) -> bool {
     })
 }
 
-/// The parts of an inner node that aren't empty, if their sizes add up.
+/// Returns the CIDs and sizes of an inner file node's non-empty children; `None` if the node is unreadable, has data of
+/// its own, or has inconsistent sizes.
 async fn children(access: &dyn BlockAccess, cid: &Cid, size: Option<u64>) -> Option<Vec<(Cid, u64)>> {
     let name = cid.multihash().filter(|_| cid.codec() == Codec::DAG_PB)?;
     let block = access.get_blocks(&[*name]).await.ok()?.pop()??;

@@ -1,8 +1,8 @@
 //! Writes a file or directory from a DAG to disk. Untrusted names and links can't escape the target.
 //!
 //! All files and directories are newly created inside an unfinished copy next to the target, and the copy is renamed at
-//! the end. So no name can resolve to a link or file that was there before. A resumed run works at the target itself.
-//! There it follows no link, and never changes the kind of an entry.
+//! the end. So no name can resolve to a symlink or file that already existed. A resumed restore writes directly to the
+//! target, but never follows symlinks or changes an entry's file type.
 
 use std::collections::HashSet;
 use std::error::Error;
@@ -36,9 +36,9 @@ use crate::resolve::{Content, open_with_metadata};
 /// What to do with an existing file or link at the target. A directory is never replaced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Existing {
-    /// The file stays, and restoring fails.
+    /// Keep the existing file, and fail the restore.
     Kept,
-    /// The file is replaced once all is written.
+    /// Replace the existing file once the new content is completely written.
     Replaced,
 }
 
@@ -46,13 +46,14 @@ pub enum Existing {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct RestoreSummary {
-    /// Files and links.
+    /// The number of files and symlinks.
     pub files: u64,
-    /// Bytes of all files.
+    /// The total size of the files in bytes.
     pub bytes: u64,
     /// The part of `bytes` that [`resume`] found on the disk.
     pub found_bytes: u64,
-    /// Whether a stored mode or time wasn't applied in full: setuid and setgid never are, and a file system may refuse.
+    /// Whether any stored mode or modification time wasn't fully applied. Setuid and setgid bits are never applied, and
+    /// a file system may reject other metadata.
     pub has_skipped_metadata: bool,
 }
 
@@ -60,7 +61,7 @@ pub struct RestoreSummary {
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum RestoreError {
-    /// A file or link is at the target, and is to be kept.
+    /// A file or symlink exists at the target, and `Existing::Kept` forbids replacing it.
     #[error("an entry with that name already exists")]
     FileExists,
     /// A directory is at the target.
@@ -72,7 +73,7 @@ pub enum RestoreError {
     /// A block is absent or isn't UnixFS, or a name is unsafe.
     #[error("reading the blocks for {}", path.display())]
     Read {
-        /// The entry in the unfinished copy.
+        /// The path of the entry that was being restored.
         path: PathBuf,
         /// The cause.
         source: Box<dyn Error + Send + Sync>,
@@ -85,21 +86,23 @@ pub enum RestoreError {
         /// The cause.
         source: io::Error,
     },
-    /// [`resume`] found a file with other bytes or a link with another target, which is to be kept.
+    /// [`resume`] found a file with different content or a symlink with a different target, and `Existing::Kept`
+    /// forbids replacing it.
     #[error("{} already exists with different content", path.display())]
     OtherContent {
-        /// The entry.
+        /// The path of the conflicting entry.
         path: PathBuf,
     },
     /// [`resume`] found another kind of entry than the DAG has, such as a link instead of a directory.
     #[error("{} already exists with a different file type", path.display())]
     OtherKind {
-        /// The entry.
+        /// The path of the conflicting entry.
         path: PathBuf,
     },
 }
 
-/// A file or directory that is written beside its target, and gets the target's name only when it is complete.
+/// A file or directory that is written under a temporary name in its target's directory, and renamed to the target only
+/// when it is complete.
 ///
 /// This type decides what a download may replace. Dropping it removes an unfinished copy.
 #[derive(Debug)]
@@ -119,18 +122,19 @@ impl<'a> DownloadTarget<'a> {
         match fs::symlink_metadata(target) {
             Ok(found) if found.is_dir() => Err(RestoreError::DirectoryExists),
             Ok(_) if existing == Existing::Kept => Err(RestoreError::FileExists),
-            // If the metadata can't be read, writing reports the cause.
+            // Ignore an error from the lookup: if the target is inaccessible, the later write reports why.
             Ok(_) | Err(_) => Ok(Self { copy: UnfinishedPath::beside(target), target, existing }),
         }
     }
 
-    /// Where to create the file or directory.
+    /// The temporary path at which the caller must create the file or directory.
     #[must_use]
     pub fn path(&self) -> &Path {
         self.copy.path()
     }
 
-    /// Gives the copy the target's name. [`Existing::Kept`] also keeps a file that has appeared in the meantime.
+    /// Renames the finished copy to the target. With [`Existing::Kept`], fails even if the target was created only
+    /// after `begin`.
     ///
     /// # Errors
     ///
@@ -173,12 +177,13 @@ pub async fn restore<A: BlockAccess + ?Sized>(
     Ok(restored)
 }
 
-/// As [`restore`], but writes at `target` itself, and completes what is there. After a failure, all written bytes stay.
+/// As [`restore`], but writes directly to `target`, and completes any partial download there. After a failure, the
+/// bytes written so far remain on disk.
 ///
-/// Files on the disk are compared with the DAG, mostly by the hashes of its leaves. A file that is the beginning of the
-/// DAG's file is extended. `existing` decides about files and links with other content. A replaced file is removed when
-/// the first new bytes have arrived. Entries that the DAG lacks stay, and a file never changes under its other hard
-/// links.
+/// Files on the disk are compared with the DAG, mostly by the hashes of its leaves. A file that is a prefix of the
+/// DAG's file is extended. `existing` decides whether files and symlinks with different content are replaced. A
+/// replaced file is removed when the first new bytes have arrived. Entries that aren't in the DAG are left alone. A
+/// file with other hard links is copied before it is changed, so those links are unaffected.
 ///
 /// # Errors
 ///
@@ -220,7 +225,7 @@ struct RestoreContext<'a> {
     watch: &'a (dyn Fn(u64) + Send + Sync),
 }
 
-/// An entry on the disk.
+/// A file, symlink or directory that has been restored to disk.
 enum RestoredEntry {
     File { bytes: u64, found: u64 },
     Link,
@@ -243,7 +248,8 @@ impl RestoreContext<'_> {
             stamps.push(&dir, metadata);
             let mut names = HashSet::new();
             let made = list(self.access, cid).boxed().map(|entry| {
-                // In a new copy, the file system itself rejects a second entry with the same name.
+                // Check for duplicate names only when resuming. In a fresh copy, the file system itself rejects a
+                // second entry with the same name.
                 let is_repeated =
                     self.resuming.is_some() && entry.as_ref().is_ok_and(|entry| !names.insert(entry.name.to_vec()));
                 self.make_in(&dir, entry, is_repeated)
@@ -269,7 +275,7 @@ impl RestoreContext<'_> {
         entry: Result<Entry, ListError>,
         is_repeated: bool,
     ) -> Result<(RestoredEntry, bool), RestoreError> {
-        // Yield explicitly, because an in-memory store never does.
+        // Yield to other tasks explicitly, because reads from an in-memory store never yield.
         yield_now().await;
         let entry = entry.map_err(|error| unreadable(dir, error))?;
         if !is_safe_name(&entry.name) {
@@ -282,10 +288,11 @@ impl RestoreContext<'_> {
         self.make(entry.cid, path).await
     }
 
-    /// Makes one file, link or empty directory, and tells whether a mode or a time was skipped.
+    /// Restores one file, symlink or empty directory. The returned flag is true if its mode or modification time
+    /// couldn't be applied.
     async fn make(&self, cid: Cid, path: PathBuf) -> Result<(RestoredEntry, bool), RestoreError> {
         let (content, metadata) = match cid.codec() {
-            // A raw block is always a file, and its bytes are read later anyway.
+            // A raw block is always a file, so don't fetch it just to find its kind. Its bytes are read later.
             Codec::RAW => (Content::File { bytes: 0 }, Metadata::NONE),
             _ => open_with_metadata(self.access, &cid).await.map_err(|error| unreadable(&path, error))?,
         };
@@ -301,7 +308,7 @@ impl RestoreContext<'_> {
         Ok((made, !is_stamped))
     }
 
-    /// Fails if a file or link is at `path` and is to be kept.
+    /// Creates the file, symlink or directory at `path`. Fails if something exists there and `existing` is `Kept`.
     async fn create(
         &self,
         content: Content,
@@ -323,7 +330,8 @@ impl RestoreContext<'_> {
                 Ok(RestoredEntry::Link)
             }
             Content::File { .. } => {
-                // An unreadable file must neither remove the old one nor appear as an empty one.
+                // Read the first piece before touching the disk, so that unreadable content neither removes the old
+                // file nor leaves an empty one.
                 let mut pieces = cat(self.access, cid, 0..u64::MAX).boxed();
                 let first = pieces.next().await.transpose().map_err(|error| unreadable(path, error))?;
                 clear()?;
@@ -395,7 +403,7 @@ impl RestoreContext<'_> {
         }
     }
 
-    /// Writes the bytes after the `found` ones.
+    /// Appends `pieces` to `file`, which already contains the first `found` bytes.
     async fn fill(
         &self,
         mut file: File,
@@ -441,7 +449,7 @@ async fn replace_by_copy(old: PartialFile, path: &Path, found: &fs::Metadata) ->
     fs::rename(copy.path(), path).map(|()| file)
 }
 
-/// No system call replaces a file with a directory, so the file is removed first.
+/// Renames `copy` over `target`. A directory can't be renamed over a file, so in that case the file is removed first.
 fn replace(copy: &Path, target: &Path) -> io::Result<()> {
     if fs::symlink_metadata(copy)?.is_dir() && fs::symlink_metadata(target).is_ok_and(|found| !found.is_dir()) {
         fs::remove_file(target)?;
@@ -453,8 +461,8 @@ fn unreadable(path: &Path, source: impl Error + Send + Sync + 'static) -> Restor
     RestoreError::Read { path: path.to_owned(), source: Box::new(source) }
 }
 
-/// How many entries of a directory are written together.
+/// The maximum number of a directory's entries that are restored concurrently.
 const ENTRIES_AT_ONCE: usize = 8;
 
-/// The limit is needed because a small DAG can expand to an enormous number of directories.
+/// The maximum number of entries in one restore. A small DAG can expand to an enormous number of directories.
 const ENTRIES_MAX: u64 = 10_000_000;

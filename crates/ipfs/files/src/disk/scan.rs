@@ -25,7 +25,7 @@ pub struct ReadPathError {
     pub source: io::Error,
 }
 
-/// The bytes of all files that adding `path` would read; `None` for a pipe.
+/// Returns the total size in bytes of the files that adding `path` would read; `None` for a pipe.
 ///
 /// # Errors
 ///
@@ -39,9 +39,10 @@ pub async fn measure(path: &Path, options: TreeOptions) -> Result<Option<u64>, R
     offload(move || scan.map(|found| found.map(bytes)).sum()).await
 }
 
-/// A blocking depth-first walk by name. A directory comes before its entries.
+/// A blocking depth-first walk of a directory on disk, in name order. Each directory is yielded before its entries.
 pub(super) struct DirectoryScan {
-    /// Paths on the disk, each with the path of its directory in the tree. The start has no directory.
+    /// The disk paths still to visit, each with its parent directory's path in the added tree (`None` for the starting
+    /// path).
     pending: Vec<(PathBuf, Option<Bytes>)>,
     options: TreeOptions,
 }
@@ -50,7 +51,7 @@ pub(super) struct ScannedEntry {
     pub(super) on_disk: PathBuf,
     pub(super) in_tree: Bytes,
     pub(super) kind: ScannedEntryKind,
-    /// The mode and the time on the disk.
+    /// The entry's mode and modification time on disk.
     pub(super) own: Metadata,
     pub(super) status: fs::Metadata,
 }
@@ -91,7 +92,7 @@ impl DirectoryScan {
         };
         let modified = UnixFsTime { seconds: metadata.mtime(), nanoseconds: metadata.mtime_nsec() as u32 };
         let own = match kind {
-            // The mode and the time of a pipe say nothing about the data.
+            // Don't record a pipe's mode and modification time: they say nothing about the data read from it.
             ScannedEntryKind::File { bytes: None } => Metadata::NONE,
             ScannedEntryKind::File { .. } | ScannedEntryKind::Directory | ScannedEntryKind::Link { .. } => {
                 Metadata::new(Some(metadata.mode() & 0o7777), Some(modified))
@@ -110,7 +111,7 @@ impl Iterator for DirectoryScan {
     }
 }
 
-/// The last name of a path; for `.` and `..`, the name of the real directory.
+/// Returns the last component of `path`. For `.` and `..`, returns the name of the directory that they resolve to.
 fn name(path: &Path) -> io::Result<Vec<u8>> {
     Ok(match path.file_name() {
         Some(name) => name.as_bytes().to_vec(),
@@ -118,7 +119,8 @@ fn name(path: &Path) -> io::Result<Vec<u8>> {
     })
 }
 
-/// Whether `path` names an open file, as a shell's `<(command)` does. Linux shows such a file as a link.
+/// Whether `path` refers to an open file descriptor, as a shell's `<(command)` does. Linux shows such a path as a
+/// symlink.
 fn is_descriptor(path: &Path) -> bool {
     let Some(Ok(dir)) = path.parent().map(fs::canonicalize) else { return false };
     (dir == Path::new("/dev") && path.ends_with("stdin"))

@@ -9,9 +9,10 @@ use rustix::fs::{AtFlags, CWD, Timespec, Timestamps, UTIME_OMIT, utimensat};
 use crate::dag::metadata::Metadata;
 use crate::dag::unixfs::UnixFsTime;
 
-/// The directories with a mode or a time, each before the directories below it.
+/// Restored directories whose mode or modification time has yet to be applied, parents before children.
 ///
-/// Their metadata is applied last, because a new entry changes a directory's time, and a mode may forbid new entries.
+/// Directory metadata is applied last, because creating an entry changes the directory's time, and a read-only mode
+/// would prevent creating entries.
 #[derive(Debug, Default)]
 pub(super) struct PendingDirectoryMetadata {
     directories: Vec<(PathBuf, Metadata)>,
@@ -31,7 +32,7 @@ impl PendingDirectoryMetadata {
         skipped.count() == 0
     }
 
-    /// Makes the directories removable again.
+    /// Resets the directories' modes to 0700, so that the copy can be removed after a failed restore.
     pub(super) fn unlock(&self) {
         for (path, _) in &self.directories {
             let _left = fs::set_permissions(path, Permissions::from_mode(0o700));
@@ -43,12 +44,12 @@ impl PendingDirectoryMetadata {
 pub(super) fn stamp(path: &Path, metadata: Metadata) -> bool {
     let has_time = stamp_time(path, metadata);
     let Some(mode) = permissions(metadata) else { return has_time };
-    // With setuid or setgid, an untrusted program would run with the user's privileges.
+    // Drop the setuid and setgid bits, which would let an untrusted executable run with the user's privileges.
     let harmless = mode & 0o1777;
     fs::set_permissions(path, Permissions::from_mode(harmless)).is_ok() && harmless == mode && has_time
 }
 
-/// Sets the time alone, of a link itself and not of its target. Returns whether it was applied.
+/// Sets only the modification time, without following a symlink. Returns `false` if that failed.
 pub(super) fn stamp_time(path: &Path, metadata: Metadata) -> bool {
     let Some(UnixFsTime { seconds, nanoseconds }) = metadata.modified else { return true };
     let times = Timestamps {
@@ -65,19 +66,21 @@ pub(super) fn is_stamped(found: &fs::Metadata, metadata: Metadata) -> bool {
         && (found.is_symlink() || permissions(metadata).is_none_or(|mode| found.mode() & 0o7777 == mode & 0o1777))
 }
 
-/// Makes an existing directory writable if it gets a stored mode afterwards. If that fails, writing reports the cause.
+/// Makes an existing directory writable by its owner, but only if a stored mode will be applied to it afterwards. A
+/// failure is ignored here, because the next write reports it.
 pub(super) fn unlock_directory(path: &Path, found: &fs::Metadata, metadata: Metadata) {
     if permissions(metadata).is_some() && found.mode() & 0o700 != 0o700 {
         let _left = fs::set_permissions(path, Permissions::from_mode(found.mode() | 0o700));
     }
 }
 
-/// The mode of an entry while it is written: others can read it only if they can in the end.
+/// Returns the mode to use while an entry is being written: full access for the owner within `usual`, and no more
+/// access for others than the final mode grants.
 pub(super) fn early_mode(metadata: Metadata, usual: u32) -> u32 {
     permissions(metadata).map_or(usual, |mode| usual & (mode | 0o700))
 }
 
-/// As in Kubo, a mode without permissions counts as absent.
+/// Returns the stored permission bits. As in Kubo, a mode with none set is treated as absent.
 fn permissions(metadata: Metadata) -> Option<u32> {
     metadata.mode.map(|mode| mode & 0o7777).filter(|mode| *mode != 0)
 }

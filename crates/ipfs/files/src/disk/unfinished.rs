@@ -11,13 +11,13 @@ pub struct UnfinishedPath {
 }
 
 impl UnfinishedPath {
-    /// Chooses a name in the directory of `target`, and creates nothing.
+    /// Chooses a temporary path in the same directory as `target`, without creating anything.
     #[must_use]
     pub fn beside(target: &Path) -> Self {
         Self { path: unfinished(target) }
     }
 
-    /// Where to write.
+    /// The temporary path to write to.
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
@@ -44,7 +44,7 @@ fn unfinished(path: &Path) -> PathBuf {
     path.with_file_name(name)
 }
 
-/// The longest file name of Linux, in bytes.
+/// The maximum length of a file name on Linux, in bytes.
 const NAME_MAX: usize = 255;
 
 #[cfg(test)]

@@ -20,9 +20,10 @@ pub enum Change {
     },
     /// Copies content to a new path.
     Copy {
-        /// The content.
+        /// The content to copy.
         from: CopySource,
-        /// The new entry. With a trailing slash, the directory in which to create an entry named like the source path.
+        /// The destination path. With a trailing slash, it is the directory to copy into, and the entry keeps the
+        /// source's name.
         to: MfsPath,
         /// Whether missing parent directories are created.
         parents: bool,
@@ -31,37 +32,37 @@ pub enum Change {
     },
     /// Moves an entry: into a directory if `to` is one, and otherwise to that path, where a file is replaced.
     Move {
-        /// The entry.
+        /// The path of the entry to move.
         from: MfsPath,
         /// The destination.
         to: MfsPath,
     },
     /// Removes an entry.
     Remove {
-        /// The entry.
+        /// The path to remove.
         path: MfsPath,
         /// Whether the entry may be a directory.
         recursive: bool,
-        /// Like `recursive`, and an absent entry is no error.
+        /// Implies `recursive`, and makes removing an absent entry succeed.
         force: bool,
     },
     /// Applies the result of [`MfsDraft::write`](crate::mfs::MfsDraft::write).
     Write(WrittenFile),
     /// Changes the CID format of a directory's own block.
     SetCidFormat(MfsPath, CidFormat),
-    /// Stores POSIX permissions; 0 removes them.
+    /// Sets an entry's POSIX permissions; 0 removes them.
     SetMode(MfsPath, u32),
-    /// Stores the time of the last change.
+    /// Sets an entry's modification time.
     SetTime(MfsPath, UnixFsTime),
 }
 
-/// The content of a copy.
+/// The source of an MFS copy.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum CopySource {
-    /// An entry, as it is at the moment of the copy.
+    /// The MFS entry at this path, as it is when the copy is applied.
     Path(MfsPath),
-    /// Stored content.
+    /// Content that is already in the block store, identified by its CID.
     Content(MfsStat),
 }
 
@@ -77,11 +78,11 @@ pub struct WriteOptions {
     pub parents: bool,
     /// Whether the file is emptied first.
     pub truncate: bool,
-    /// Whether new leaves are raw blocks; by default, in files with a CIDv1.
+    /// Whether new leaves are raw blocks. By default they are if the file has a CIDv1.
     pub raw_leaves: Option<bool>,
     /// The CID format for a new file and new directories, instead of the inherited one.
     pub cid_format: Option<CidFormat>,
-    /// The present time, for a file that has a stored time.
+    /// The current time. It becomes the file's modification time, but only if the file already stores one.
     pub now: Option<UnixFsTime>,
 }
 
@@ -90,10 +91,11 @@ pub struct WriteOptions {
 pub struct WrittenFile {
     pub(super) path: MfsPath,
     pub(super) options: WriteOptions,
-    /// The version that the write began with.
+    /// The version of the file that the write was based on.
     pub(super) before: Box<MfsStat>,
     pub(super) after: Box<MfsStat>,
-    /// The number of written bytes. If the file changes meanwhile, the bytes are read from `after` and written again.
+    /// The number of bytes written. If the file was changed concurrently, these bytes are read back from `after` and
+    /// written to the newer version.
     pub(super) bytes: u64,
 }
 

@@ -11,14 +11,15 @@ use crate::dag::unixfs_options::UnixFsOptions;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum CidFormat {
-    /// CIDv0 with SHA2-256. Raw blocks have a CIDv1 all the same.
+    /// CIDv0 with SHA2-256. Raw blocks still get a CIDv1.
     V0,
     /// CIDv1 with a hash function.
     V1(HashCode),
 }
 
 impl CidFormat {
-    /// The format of `cid`. A changed block may outgrow an identity CID, and gets SHA2-256.
+    /// Returns the format of `cid`. An identity CID maps to SHA2-256, because the block may be too large to inline once
+    /// it is changed.
     pub(super) fn of(cid: &Cid) -> Self {
         match cid.version() {
             CidVersion::V0 => Self::V0,

@@ -1,4 +1,4 @@
-//! The rules of each change, which are those of Kubo's `ipfs files`.
+//! Applies MFS changes to a working copy of the tree, following the rules of Kubo's `ipfs files`.
 
 use std::{fmt, io};
 
@@ -29,13 +29,13 @@ pub struct MfsDraft<'a> {
     only_adds: bool,
 }
 
-/// The result of a draft.
+/// The result of storing an `MfsDraft`.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct StoredMfsDraft {
     /// The new root.
     pub root: Cid,
-    /// The directories' new blocks.
+    /// The CIDs of the new blocks that were stored, mostly those of changed directories.
     pub blocks: Vec<Cid>,
 }
 
@@ -55,13 +55,13 @@ pub async fn checked_root(access: &dyn BlockAccess, root: Option<Cid>) -> Result
 }
 
 impl<'a> MfsDraft<'a> {
-    /// Begins with the directory `root`, or with an empty directory.
+    /// Creates a draft based on the directory `root`, or on an empty directory if `root` is `None`.
     #[must_use]
     pub fn new(access: &'a dyn BlockAccess, root: Option<Cid>) -> Self {
         Self { tree: MfsTree::new(access, root), only_adds: false }
     }
 
-    /// Refuses changes that replace, alter or remove an entry.
+    /// If `only_adds` is true, makes the draft reject changes that replace, modify or remove an existing entry.
     #[must_use]
     pub const fn adding_only(mut self, only_adds: bool) -> Self {
         self.only_adds = only_adds;
@@ -85,7 +85,8 @@ impl<'a> MfsDraft<'a> {
         })
     }
 
-    /// Stores a new version of a file, with `input` written into the file. [`Change::Write`] puts that version in place.
+    /// Writes `input` into the file at `path`, and stores the blocks of the new version. The tree isn't changed until
+    /// the result is applied with [`Change::Write`].
     ///
     /// # Errors
     ///
@@ -124,7 +125,8 @@ impl<'a> MfsDraft<'a> {
         written.inspect_err(|_| self.tree.root = root)
     }
 
-    /// The bytes of all versions of the changed directories, which are in memory.
+    /// The total size in bytes of the new blocks that the draft keeps in memory, including superseded versions of
+    /// changed directories.
     #[must_use]
     pub fn unstored_bytes(&self) -> usize {
         self.tree.blocks.new_bytes()
@@ -162,7 +164,7 @@ impl<'a> MfsDraft<'a> {
             Change::Write(written) => self.insert_written(written).await,
             Change::SetCidFormat(path, cid_format) => self.set_cid_format(path, *cid_format).await,
             Change::SetMode(path, mode) => {
-                // The upper bits are reserved, and stay.
+                // Replace only the permission bits. The upper bits of the mode are reserved, so preserve them.
                 let merged = |old: Option<u32>| (old.unwrap_or(0) & !PERMISSIONS) | (mode & PERMISSIONS);
                 self.set_metadata(path, |message| message.mode = Some(merged(message.mode)).filter(|mode| *mode != 0))
                     .await
@@ -175,7 +177,7 @@ impl<'a> MfsDraft<'a> {
         applied
     }
 
-    /// Puts the new blocks.
+    /// Stores the draft's new blocks, and returns the new root.
     ///
     /// # Errors
     ///
@@ -277,7 +279,8 @@ impl<'a> MfsDraft<'a> {
     async fn insert_written(&mut self, written: &WrittenFile) -> Result<(), MfsError> {
         let WrittenFile { path, options, before, after, bytes } = written;
         let now = self.file_to_write(path, *options).await?;
-        // Truncating a file preserves only its mode, and whether it stores a time.
+        // A truncating write depends only on the old file's mode and on whether it stores a modification time. If those
+        // are unchanged, a concurrent change doesn't conflict with it.
         let lasting = |file: &MfsStat| (file.metadata.mode, file.metadata.modified.is_some());
         if now.cid == before.cid || (options.truncate && lasting(&now) == lasting(before)) {
             return self.tree.set(path, Some(after)).await;
@@ -297,14 +300,15 @@ impl<'a> MfsDraft<'a> {
         before.map(Box::new)
     }
 
-    /// The file at `path`, or the empty file to begin with.
+    /// Returns the existing file at `path`, or a new empty file if there is none and `options.create` is set.
     async fn file_to_write(&mut self, path: &MfsPath, options: WriteOptions) -> Result<MfsStat, MfsError> {
         let no_file = || MfsError::NoFile(path.clone());
         let (above, _) = path.split().ok_or_else(no_file)?;
         if options.parents {
             self.make_directory(&above, true, options.cid_format).await?;
         }
-        // The lookup of the file also checks that this is a directory, which avoids decoding a large one twice.
+        // Don't check here that the parent is a directory: the file lookup below does that, and a large directory would
+        // be decoded twice.
         let (_, dir) = self.tree.trail(&above.names).await?;
         match self.tree.find(path).await? {
             Some(found) if found.kind == EntryKind::File => self.check_altering(path).map(|()| found),
@@ -320,7 +324,7 @@ impl<'a> MfsDraft<'a> {
         }
     }
 
-    /// Checks that a directory can hold an entry at `path`.
+    /// Checks that the parent of `path` is a directory, after creating it if `parents` is set.
     async fn directory_above(&mut self, path: &MfsPath, parents: bool) -> Result<(), MfsError> {
         let (above, _) = path.split().ok_or(MfsError::Root)?;
         if parents {
@@ -339,7 +343,8 @@ impl<'a> MfsDraft<'a> {
         self.tree.set_node(path, &node, cid_format).await
     }
 
-    /// As in Kubo, the changed block gets a CIDv0.
+    /// Updates the mode or modification time of the entry at `path` with `set`. As in Kubo, the rewritten block gets a
+    /// CIDv0.
     async fn set_metadata(&mut self, path: &MfsPath, set: impl FnOnce(&mut UnixFs)) -> Result<(), MfsError> {
         let found = self.stat(path).await?;
         self.check_altering(path)?;
@@ -361,5 +366,6 @@ impl fmt::Debug for MfsDraft<'_> {
 
 const PERMISSIONS: u32 = 0o7777;
 
-/// The longest write that a change repeats by itself. Other changes wait meanwhile.
+/// The maximum size in bytes of a write that is redone automatically after a concurrent change to the file. Other MFS
+/// changes wait while it is redone.
 const QUICK_BYTES_MAX: u64 = 1 << 20;

@@ -1,4 +1,4 @@
-//! Why a path wasn't read or changed.
+//! The errors of MFS reads and changes.
 
 use std::io;
 
@@ -30,10 +30,10 @@ pub enum MfsError {
     /// The path isn't a file.
     #[error("{0} was not a file")]
     NoFile(MfsPath),
-    /// A directory can't be removed like a file.
+    /// The path is a directory, and the removal isn't recursive.
     #[error("path is a directory, use -r to remove directories")]
     IsDirectory,
-    /// The root has no name.
+    /// The change would move or replace the root directory, or needs an entry name and the path is `/`.
     #[error("the root can't be moved or replaced; name an entry")]
     Root,
     /// The new root isn't a stored directory.
@@ -48,13 +48,14 @@ pub enum MfsError {
     /// The change would alter an entry, and the draft [only adds](crate::mfs::MfsDraft::adding_only).
     #[error("{0} exists, and may not be changed")]
     Protected(MfsPath),
-    /// The file changed during a long write, which needs a [rewrite](crate::mfs::MfsDraft::rewrite).
+    /// The file was changed concurrently during a large write. The caller must [rewrite](crate::mfs::MfsDraft::rewrite)
+    /// it on the new version.
     #[error("concurrent changes to the file keep conflicting with the write; try again")]
     Overtaken,
     /// A write begins too far past the end of its file.
     #[error("the write offset must be at most {bytes_max} bytes past the end of the file")]
     Hole {
-        /// The limit.
+        /// The maximum gap in bytes between the end of the file and the write offset.
         bytes_max: u64,
     },
     /// The bytes to write can't be read.
@@ -63,7 +64,7 @@ pub enum MfsError {
     /// A block is absent or unreadable.
     #[error(transparent)]
     Fetch(#[from] FetchError),
-    /// Blocks can't be put.
+    /// The new blocks can't be stored.
     #[error(transparent)]
     Access(#[from] BlockAccessError),
     /// A block is neither raw nor UnixFS.

@@ -2,7 +2,8 @@
 //! ancestors.
 //!
 //! Overwritten leaves keep their boundaries, and further bytes extend the trickle layout. Kubo does the same, so the
-//! CIDs are Kubo's for writes of up to 2 MiB. Beyond that, Kubo's leaves depend on how the upload is cut into packets.
+//! CIDs are Kubo's for writes of up to 2 MiB. For larger writes, Kubo's leaf boundaries depend on how the upload is
+//! split into packets.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -28,7 +29,8 @@ use crate::offload::{SHORT_BYTES_MAX, offload_if};
 use crate::upload_reader::UploadReader;
 use crate::writing::{BlockSink, write};
 
-/// Returns the new version of `file` once its blocks are stored, and the number of bytes from `pieces`.
+/// Writes the bytes from `pieces` into `file`, and stores the new blocks. Returns the new version of the file and the
+/// number of bytes written.
 pub(super) async fn write_file<'a>(
     access: &dyn BlockAccess,
     file: &Cid,
@@ -56,7 +58,8 @@ pub(super) fn read_pieces<'a>(
     sink: &BlockSink,
 ) -> BoxStream<'a, io::Result<Bytes>> {
     let pieces = stream::try_unfold(UploadReader::new(input, sink, LEAF_BYTES), |mut reader| async move {
-        // The writer has passed on the whole leaves of the earlier pieces.
+        // The writer has already sent every full leaf read so far to the sink, so release the reservation for those
+        // bytes.
         drop(reader.take(reader.pending_bytes() / LEAF_BYTES * LEAF_BYTES));
         let piece = reader.next_piece().await?;
         Ok::<_, io::Error>((!piece.is_empty()).then_some((piece, reader)))
@@ -71,9 +74,9 @@ struct MfsFileWriter<'a> {
     /// The CID format of new blocks.
     cid_format: CidFormat,
     raw_leaves: bool,
-    /// Whether the leaves of a gap are raw blocks.
+    /// Whether raw blocks are used for the zero-filled leaves between the old end of the file and the write offset.
     raw_zeros: bool,
-    /// The last leaf of a gap.
+    /// The most recent zero-filled leaf, which is reused for further zero leaves of the same size.
     zero_leaf: Option<MfsStat>,
     /// The last overwritten node at each depth. An append reopens these, possibly before the sink has stored them.
     overwritten: BTreeMap<usize, (Cid, UnixFsNode)>,
@@ -86,7 +89,7 @@ struct EditedNode {
     cid_format: CidFormat,
 }
 
-/// The bytes to write, preceded by the zeros of a gap.
+/// The bytes to write, preceded by the zeros that fill any gap between the end of the file and the write offset.
 struct WriteInput<'a> {
     pieces: BoxStream<'a, io::Result<Bytes>>,
     at_hand: Bytes,
@@ -114,8 +117,8 @@ impl MfsFileWriter<'_> {
             self.overwrite(&mut root, options.offset, 0).await?;
         }
         if root.codec == Codec::RAW && self.input.has_more().await? {
-            // In Kubo, the first data after a raw block is raw too: the gap if there is one, and otherwise the written
-            // bytes.
+            // Match Kubo: when a file that is one raw block is extended, the first new data gets raw leaves too. That
+            // is the zero-filled gap if there is one, and otherwise the written bytes.
             self.raw_leaves |= self.input.zeros == 0;
             self.raw_zeros = true;
             let first = self.close(std::mem::replace(&mut root, self.branch())).await;
@@ -125,7 +128,7 @@ impl MfsFileWriter<'_> {
         let message = &root.node.message;
         let is_bare = message.mode.is_none() && message.modified.is_none() && root.own_bytes() == 0;
         match root.node.links.as_slice() {
-            // A single raw leaf is the file.
+            // If the root has no metadata and only wraps a single raw leaf, use that leaf as the file's root.
             [only] if is_bare && self.raw_leaves && only.cid.codec() == Codec::RAW => {
                 let node = leaf(UnixFsKind::File, Bytes::new());
                 let bytes = usize::try_from(root.size()).unwrap_or(0);
@@ -135,8 +138,8 @@ impl MfsFileWriter<'_> {
         }
     }
 
-    /// Drops all bytes. Kubo keeps the first leaf without its bytes, and earlier empty leaves, which all affect the
-    /// CID.
+    /// Truncates a node to zero bytes. Like Kubo, keeps an emptied first leaf and any empty leaves before it, because
+    /// they affect the CID.
     fn empty<'s>(&'s mut self, open: &'s mut EditedNode, depth: usize) -> BoxFuture<'s, Result<(), MfsError>> {
         async move {
             let message = &mut open.node.message;
@@ -165,7 +168,7 @@ impl MfsFileWriter<'_> {
         .boxed()
     }
 
-    /// Replaces the bytes from `offset` on, until the input or the node ends.
+    /// Overwrites a node's file bytes from `offset` on, until the input runs out or the end of the node is reached.
     fn overwrite<'s>(
         &'s mut self,
         open: &'s mut EditedNode,
@@ -213,7 +216,8 @@ impl MfsFileWriter<'_> {
                 && self.input.has_more().await?
             {
                 let mut last = self.open(&link.cid, Some(*size), depth + 1).await?;
-                // Other layouts have leaves here.
+                // Extend the last child only if it is a subtree. A file that wasn't built with the trickle layout may
+                // have a leaf at this position.
                 if !last.node.links.is_empty() {
                     self.append(&mut last, height, depth + 1).await?;
                     open.pop();
@@ -260,7 +264,8 @@ impl MfsFileWriter<'_> {
         EditedNode { node: leaf(UnixFsKind::File, Bytes::new()), codec: Codec::DAG_PB, cid_format: self.cid_format }
     }
 
-    /// Reads a node, whose sizes have to add up to what its parent `said`.
+    /// Reads and validates a file node. `said` is the size that its parent declares, which the node's own sizes must
+    /// add up to.
     async fn open(&mut self, cid: &Cid, said: Option<u64>, depth: usize) -> Result<EditedNode, MfsError> {
         if depth > DEPTH_MAX {
             return Err(ReadFileError::TooLarge { cid: cid.clone() }.into());
@@ -283,14 +288,14 @@ impl MfsFileWriter<'_> {
         }
         let sum = message.block_sizes.iter().try_fold(open.own_bytes(), |sum, size| sum.checked_add(*size));
         let is_consistent = sum == Some(open.size());
-        // The size limit leaves headroom for everything that a write can add.
+        // Also reject sizes above `i64::MAX`, so that adding the written bytes can't overflow a `u64`.
         if !is_consistent || said.is_some_and(|said| said != open.size()) || i64::try_from(open.size()).is_err() {
             return Err(ReadFileError::Size { cid: cid.clone() }.into());
         }
         Ok(open)
     }
 
-    /// Stores a node.
+    /// Encodes an edited node, sends its block to the sink, and returns its CID and sizes.
     async fn close(&mut self, open: EditedNode) -> MfsStat {
         let is_long = open.own_bytes() > SHORT_BYTES_MAX as u64;
         let (stat, named) = offload_if(is_long, move || encode(&open.node, open.codec, open.cid_format)).await;
@@ -304,7 +309,7 @@ impl EditedNode {
         self.node.message.file_size.unwrap_or(0)
     }
 
-    /// The bytes in front of the children.
+    /// The number of file bytes stored in the node itself, which precede those of its children.
     fn own_bytes(&self) -> u64 {
         self.node.message.data.as_ref().map_or(0, Bytes::len) as u64
     }
@@ -330,7 +335,8 @@ impl WriteInput<'_> {
         Ok(true)
     }
 
-    /// The next `most` bytes after the gap; fewer only at the end.
+    /// Consumes up to `most` bytes of input, fewer only at its end. Returns nothing while zeros for the gap remain to
+    /// be written.
     async fn take(&mut self, most: usize) -> Result<Bytes, MfsError> {
         let mut bytes = BytesMut::new();
         while self.zeros == 0 && bytes.len() < most && self.has_more().await? {
@@ -341,7 +347,7 @@ impl WriteInput<'_> {
     }
 }
 
-/// The greatest height of the child at `index` of a node; `None` for a leaf.
+/// The maximum height of a node's child number `index` in the trickle layout; `None` if that child must be a leaf.
 fn height_at(index: usize) -> Option<usize> {
     Some(index.checked_sub(LEAVES_PER_NODE)? / SUBTREES_PER_HEIGHT + 1)
 }
@@ -350,10 +356,11 @@ const LEAF_BYTES: usize = 256 << 10;
 const LEAVES_PER_NODE: usize = 174;
 const SUBTREES_PER_HEIGHT: usize = 4;
 
-/// A file that has been truncated more often than this is rebuilt from scratch. In Kubo, the root grows without limit.
+/// The maximum number of empty leaves that repeated truncation may leave in a node. Beyond it they are all dropped,
+/// whereas Kubo's root grows without limit.
 const EMPTY_LEAVES_MAX: usize = 64;
 
-/// Up to this length, a gap has Kubo's leaves of 4 KiB.
+/// The largest gap in bytes that is filled with 4 KiB zero leaves, as in Kubo. Larger gaps use full-size leaves.
 const SMALL_HOLE_BYTES_MAX: u64 = 2 << 20;
 
 const HOLE_BYTES_MAX: u64 = 64 << 30;

@@ -11,11 +11,13 @@ use crate::dag::dag_pb::PbNode;
 use crate::dag::profile::BlockWithCid;
 use crate::memory_budget::MemoryBudget;
 
-/// Reads see the new blocks. Puts go to the store at once.
+/// Layers a draft's new in-memory blocks over the store. Reads see both, and `put_blocks` writes straight through to
+/// the store.
 pub(super) struct BlockOverlay<'a> {
     stored: &'a dyn BlockAccess,
     new: Mutex<HashMap<Multihash, Block>>,
-    /// The first stored blocks that were read, with their bytes: a change walks its path several times.
+    /// A cache of the first blocks read from the store, and their total size. It helps because a change resolves its
+    /// path several times.
     read: Mutex<(HashMap<Multihash, Block>, usize)>,
 }
 
@@ -32,7 +34,8 @@ impl<'a> BlockOverlay<'a> {
         self.new.lock().values().map(|block| block.bytes().len()).sum()
     }
 
-    /// Takes the new blocks that `root` leads to. The others belonged to intermediate versions.
+    /// Removes and returns the new blocks that are reachable from `root`. The other new blocks belong to intermediate
+    /// versions, and aren't needed.
     pub(super) fn take_below(&self, root: &Cid) -> Vec<BlockWithCid> {
         let mut new = self.new.lock();
         let mut ahead = vec![root.clone()];

@@ -6,11 +6,12 @@ use std::str::FromStr;
 use bytes::Bytes;
 use thiserror::Error;
 
-/// An absolute path without empty names, `.` and `..`. Names are bytes.
+/// An absolute, normalized MFS path: no segment is empty, `.` or `..`. Segments are bytes, and needn't be UTF-8.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MfsPath {
     pub(super) names: Vec<Bytes>,
-    /// Whether the text ended with a slash, which makes a destination the directory to put an entry into.
+    /// Whether the path was written with a trailing slash. As the destination of a copy or move, such a path means the
+    /// directory to put the entry into.
     pub(super) has_slash: bool,
 }
 
@@ -27,7 +28,7 @@ pub enum ParseMfsPathError {
     /// A name contains a NUL byte, which no file system allows.
     #[error("a file name must not contain a zero byte")]
     Nul,
-    /// The path is beyond the limits.
+    /// The path has too many bytes or segments.
     #[error("a path may have at most {BYTES_MAX} bytes and {NAMES_MAX} segments")]
     TooLong,
 }
@@ -63,7 +64,7 @@ impl MfsPath {
         Ok(Self { has_slash: names.is_empty() || text.ends_with(b"/"), names })
     }
 
-    /// The names from the root down.
+    /// The path's segments, starting at the root.
     #[must_use]
     pub fn names(&self) -> &[Bytes] {
         &self.names
@@ -75,7 +76,8 @@ impl MfsPath {
         self.has_slash
     }
 
-    /// The path of an entry of this directory. A change refuses to make an entry whose name no file can have.
+    /// Returns this path with the segment `name` appended. `name` isn't validated here, but a change that would create
+    /// an entry with an invalid file name fails.
     #[must_use]
     pub fn join(&self, name: Bytes) -> Self {
         Self { names: self.names.iter().cloned().chain([name]).collect(), has_slash: false }

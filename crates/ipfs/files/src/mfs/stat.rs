@@ -1,4 +1,4 @@
-//! The information in an entry's root block.
+//! The status of an MFS entry (kind, sizes and metadata), read from its root block.
 
 use blockraft_blocks::{Cid, CidTarget, Codec};
 use bytes::Bytes;
@@ -22,9 +22,9 @@ pub struct MfsStat {
     pub cid: Cid,
     /// The kind.
     pub kind: EntryKind,
-    /// Bytes of a file, or of a link's target; 0 for a directory.
+    /// The length in bytes of a file or of a symlink's target; 0 for a directory.
     pub size: u64,
-    /// Bytes of the root, and of all blocks below as the root's links claim.
+    /// The size in bytes of the root block, plus the sizes that its links declare for the blocks below it.
     pub total_size: u64,
     /// The number of the root's links.
     pub links: usize,
@@ -33,7 +33,7 @@ pub struct MfsStat {
 }
 
 impl MfsStat {
-    /// Reads the block of `cid`.
+    /// Reads the status of the entry whose root block is `cid`.
     ///
     /// # Errors
     ///
@@ -43,7 +43,7 @@ impl MfsStat {
         Ok(Self::of(cid.clone(), &node, bytes))
     }
 
-    /// `bytes` is the length of the node's block.
+    /// Computes the status of a decoded node. `bytes` is the length of the node's block.
     pub(super) fn of(cid: Cid, UnixFsNode { links, message }: &UnixFsNode, bytes: usize) -> Self {
         let (kind, size) = match message.kind {
             UnixFsKind::Directory | UnixFsKind::HamtShard => (EntryKind::Directory, 0),
@@ -70,14 +70,15 @@ pub(super) async fn read_node<A: BlockAccess + ?Sized>(access: &A, cid: &Cid) ->
     Ok((node, length))
 }
 
-/// A node with these bytes of a file.
+/// Creates a leaf node that contains `bytes` as its file data.
 pub(super) fn leaf(kind: UnixFsKind, bytes: Bytes) -> UnixFsNode {
     let file_size = Some(bytes.len() as u64);
     let data = Some(bytes).filter(|bytes| !bytes.is_empty());
     UnixFsNode { links: Vec::new(), message: UnixFs { data, file_size, ..UnixFs::new(kind) } }
 }
 
-/// The block of a node under `codec`. A raw block holds the node's bytes alone.
+/// Encodes `node` as a block of `codec`, and returns its status and the block. A raw block contains only the node's
+/// file data.
 pub(super) fn encode(node: &UnixFsNode, codec: Codec, cid_format: CidFormat) -> (MfsStat, BlockWithCid) {
     let bytes = match codec {
         Codec::RAW => node.message.data.clone().unwrap_or_default(),

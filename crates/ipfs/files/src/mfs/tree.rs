@@ -23,7 +23,7 @@ pub(super) struct MfsTree<'a> {
 }
 
 impl<'a> MfsTree<'a> {
-    /// Without a root, the tree is Kubo's empty directory.
+    /// Opens the tree at `root`. If `root` is `None`, the tree is an empty directory with the same CID as Kubo's.
     pub(super) fn new(access: &'a dyn BlockAccess, root: Option<Cid>) -> Self {
         let blocks = BlockOverlay::on(access);
         let root = root.unwrap_or_else(|| {
@@ -43,7 +43,7 @@ impl<'a> MfsTree<'a> {
         }
     }
 
-    /// Whether `path` has an entry, whose block isn't read.
+    /// Whether an entry exists at `path`. Doesn't read the entry's own block.
     pub(super) async fn has(&self, path: &MfsPath) -> Result<bool, MfsError> {
         match self.trail(&path.names).await {
             Err(MfsError::Absent) => Ok(false),

@@ -17,13 +17,13 @@ pub struct AddedTree {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct AddedEntry {
-    /// Names with `/` between them; empty for the wrapping directory.
+    /// The entry's `/`-separated path in the tree; empty for the wrapping directory.
     pub path: Bytes,
-    /// The root.
+    /// The CID of the entry's root block.
     pub cid: Cid,
     /// The kind.
     pub kind: EntryKind,
-    /// Bytes of all blocks, with repeated blocks counted again.
+    /// The total size in bytes of the entry's blocks, counting a repeated block each time.
     pub total_size: u64,
 }
 

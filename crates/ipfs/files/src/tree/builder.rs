@@ -17,8 +17,8 @@ use crate::writing::BlockSink;
 
 /// Makes directories from paths in any order, inside of [`write()`](crate::write()).
 ///
-/// A path is a sequence of names separated by `/`, and implies its parent directories. Memory holds every path and CID,
-/// so a caller with untrusted paths has to limit their number and length.
+/// A path is a sequence of names separated by `/`, and implies its parent directories. Every path and CID is kept in
+/// memory, so a caller with untrusted paths has to limit their number and length.
 #[derive(Debug)]
 pub struct TreeBuilder<'a> {
     pub(crate) sink: &'a BlockSink,
@@ -37,7 +37,7 @@ impl<'a> TreeBuilder<'a> {
     ///
     /// # Errors
     ///
-    /// [`TreeError`] if a name is unsafe, or a directory has something else at `path`.
+    /// [`TreeError`] if a name is unsafe, or a different entry already exists at `path`.
     pub async fn insert_file(&mut self, path: Bytes, file: AddedFile) -> Result<(), TreeError> {
         self.share_thread().await;
         self.outline.insert_leaf(AddedEntry { path, cid: file.cid, kind: EntryKind::File, total_size: file.total_size })
@@ -60,8 +60,8 @@ impl<'a> TreeBuilder<'a> {
         self.outline.insert_leaf(AddedEntry { path, cid, kind: EntryKind::Link, total_size })
     }
 
-    /// Inserts a directory. Repeating the path of a root begins a further root of that name; other repetitions do
-    /// nothing.
+    /// Inserts a directory. If the tree has no wrapping directory, inserting a top-level directory again starts another
+    /// root with the same name. Inserting any other directory again does nothing.
     ///
     /// # Errors
     ///
@@ -81,13 +81,13 @@ impl<'a> TreeBuilder<'a> {
         self.outline.insert_directory(path, own)
     }
 
-    /// The number of directories so far, with the implied ones.
+    /// The number of directories so far, including parents that were created implicitly.
     #[must_use]
     pub const fn directory_count(&self) -> usize {
         self.outline.directory_count()
     }
 
-    /// The bytes of the paths of all directories so far, with the implied ones.
+    /// The total length in bytes of all directory paths so far, including parents that were created implicitly.
     #[must_use]
     pub const fn directory_path_bytes(&self) -> usize {
         self.outline.directory_path_bytes
@@ -97,7 +97,7 @@ impl<'a> TreeBuilder<'a> {
     ///
     /// # Errors
     ///
-    /// [`TreeError::Directory`] for names that were made to collide.
+    /// [`TreeError::Directory`] if two names in a sharded directory have the same hash.
     pub async fn finish(mut self) -> Result<AddedTree, TreeError> {
         let is_large = self.is_large();
         let outline = self.take();
@@ -112,7 +112,7 @@ impl<'a> TreeBuilder<'a> {
         self.outline.options
     }
 
-    /// Lets other tasks run now and then: a source of small entries may never wait.
+    /// Yields to other tasks every few insertions, because a source of small entries may never wait for I/O.
     async fn share_thread(&mut self) {
         self.insertions += 1;
         if self.insertions.is_multiple_of(SHORT_BLOCKS_MAX) {
@@ -130,7 +130,7 @@ impl<'a> TreeBuilder<'a> {
     }
 }
 
-/// Freeing a large unfinished tree is long work, too.
+/// Frees a large unfinished tree on a blocking thread, because that can take long.
 impl Drop for TreeBuilder<'_> {
     fn drop(&mut self) {
         if self.is_large()

@@ -1,4 +1,4 @@
-//! The options that shape a tree.
+//! The options for building a directory tree from paths.
 
 use crate::dag::metadata::Metadata;
 use crate::dag::profile::UnixFsProfile;
@@ -24,8 +24,8 @@ impl TreeOptions {
         Self::with_unixfs_options(profile.into())
     }
 
-    /// The default options with other UnixFS options. For Kubo's CIDs, modes and times need a profile with dag-pb
-    /// leaves.
+    /// The default options with other UnixFS options. To get the same CIDs as Kubo when storing modes or modification
+    /// times, use a profile with dag-pb leaves.
     #[must_use]
     pub fn with_unixfs_options(unixfs_options: UnixFsOptions) -> Self {
         Self { unixfs_options, ..Self::default() }
@@ -45,21 +45,21 @@ impl TreeOptions {
         self
     }
 
-    /// Stores the own modification time of each entry.
+    /// Stores each entry's own modification time.
     #[must_use]
     pub const fn preserve_time(mut self, preserves_time: bool) -> Self {
         self.preserves_time = preserves_time;
         self
     }
 
-    /// Puts one directory around all paths. Otherwise each top-level entry is a root.
+    /// Wraps all paths in a single root directory. Otherwise each top-level entry is a root of its own.
     #[must_use]
     pub const fn wrap(mut self, wrap: bool) -> Self {
         self.wrap = wrap;
         self
     }
 
-    /// Also adds names with a leading dot from directories on the disk.
+    /// Includes hidden entries (names with a leading dot) when adding directories from disk.
     #[must_use]
     pub const fn include_hidden(mut self, hidden: bool) -> Self {
         self.hidden = hidden;
@@ -73,7 +73,8 @@ impl TreeOptions {
         self
     }
 
-    /// Lists files and links in the order of insertion, and then directories by name. The CIDs stay the same.
+    /// Orders the finished tree's entry list with files and symlinks first, in insertion order, and then directories by
+    /// name. Doesn't affect the CIDs.
     ///
     /// Otherwise top-level entries come in the order of insertion, and the entries of each directory by name.
     #[must_use]

@@ -26,7 +26,7 @@ pub enum TreeError {
         /// The path.
         path: Bytes,
     },
-    /// Different files or links have one path.
+    /// Two different files or symlinks have the same path.
     #[error("{:?} is the path of two different files", String::from_utf8_lossy(path))]
     Duplicate {
         /// The path.
@@ -37,14 +37,15 @@ pub enum TreeError {
     Directory(#[from] BuildDirectoryError),
 }
 
-/// A tree in flat lists, so that no depth overflows the stack. Every [`FlatTreeIndex`] is an index into these lists.
+/// A directory tree stored in flat lists, so that deep nesting can't overflow the call stack. Every [`FlatTreeIndex`]
+/// is an index into these lists.
 #[derive(Debug)]
 pub(super) struct FlatDirectoryTree {
     pub(super) options: TreeOptions,
     /// Files and links, in the order of insertion.
     #[expect(clippy::vec_box, reason = "growing a list of a million whole entries would hold the thread")]
     leaves: Vec<Box<AddedEntry>>,
-    /// Begins with [`TOP`].
+    /// All directories. The first is the top-level directory, at index [`TOP`].
     directories: Vec<FlatTreeDirectory>,
     /// The top-level entries in the order of insertion. Without a wrapping directory, names may repeat.
     top_level: Vec<(Bytes, FlatTreeIndex)>,
@@ -55,9 +56,9 @@ pub(super) struct FlatDirectoryTree {
 struct FlatTreeDirectory {
     path: Bytes,
     entries: BTreeMap<Bytes, FlatTreeIndex>,
-    /// Inserted by its own path, and not only implied by a path below.
+    /// Whether the directory was inserted explicitly, and not just implied as the parent of another path.
     is_explicit: bool,
-    /// The mode and the time of its first insertion.
+    /// The mode and modification time given when the directory was first inserted explicitly.
     own: Metadata,
 }
 
@@ -123,7 +124,8 @@ impl FlatDirectoryTree {
         Ok(())
     }
 
-    /// Encodes and hashes all directories. One may have a million entries, so they are copied as little as possible.
+    /// Encodes and hashes all directories. A directory may have a million entries, so entries are copied as little as
+    /// possible.
     pub(super) fn build(self) -> Result<(AddedTree, Vec<BlockWithCid>), TreeError> {
         let Self { options, leaves: boxed, directories: mut dirs, mut top_level, .. } = self;
         let mut leaves = Vec::with_capacity(boxed.len() + dirs.len());

@@ -6,7 +6,8 @@ use axum::http::request::Parts;
 use blockraft_node::token::parse;
 use multibase::Base;
 
-/// Browsers send `Basic` along with requests of any page, and never add `Bearer` on their own.
+/// Returns the request's `Bearer` token. `Basic` credentials aren't accepted, because browsers attach them to requests
+/// from any page, but never add `Bearer` on their own.
 pub(crate) fn bearer(headers: &HeaderMap) -> Option<&str> {
     credentials(headers.get(AUTHORIZATION)?.to_str().ok()?, "bearer")
 }
@@ -29,7 +30,8 @@ pub(crate) fn may_be_ours(request: &Parts) -> bool {
         })
 }
 
-/// Whether `USER:PASSWORD` has a token or its beginning. A proxy's user name may begin like a token, but is much shorter.
+/// Whether the Basic credentials `USER:PASSWORD` contain a blockraft token, or the start of one. A proxy's user name
+/// may have the same prefix as a token, but is much shorter.
 fn is_in_login(login: &[u8]) -> bool {
     let text = String::from_utf8_lossy(login);
     let is_password = text.split_once(':').is_some_and(|(_, password)| parse(password).is_some());
@@ -42,22 +44,23 @@ fn has_prefix(text: &[u8]) -> bool {
 
 fn resembles_owners(header: &str) -> bool {
     if let Some((_, secret)) = credentials(header, "bearer").and_then(parse) {
-        // The secret of an operator's token has only hexadecimal digits.
+        // An operator's token has a purely hexadecimal secret, so assume that any other secret was meant as an owner's.
         return secret.is_empty() || !secret.bytes().all(|byte| byte.is_ascii_hexdigit());
     }
     if let Some(login) = basic(header) {
-        // Only a complete secret proves that a token is an operator's.
+        // Assume that a token in Basic credentials is an owner's, unless it has a complete secret without the `owned_`
+        // prefix.
         let has_secret = login.windows(SECRET_DIGITS).any(|digits| digits.iter().all(u8::is_ascii_hexdigit));
         return has_owners_secret(&login) || (is_in_login(&login) && !has_secret);
     }
     let header = header.to_ascii_lowercase();
-    // If a client's shell variable was unset, the header contains only the scheme.
+    // A header with only the scheme may be an owner's token too: clients send that when their shell variable is unset.
     let is_blank =
         header.contains("bearer") && header.split([' ', ':', '"', '\'']).all(|word| matches!(word, "" | "bearer"));
     is_blank || header.contains(PREFIX)
 }
 
-/// The decoded `USER:PASSWORD`.
+/// Decodes a `Basic` authorization header to `USER:PASSWORD`; `None` for any other header.
 fn basic(header: &str) -> Option<Vec<u8>> {
     Base::Base64.decode(credentials(header, "basic")?.trim_end_matches('=')).ok()
 }

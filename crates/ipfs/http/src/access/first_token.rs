@@ -1,8 +1,8 @@
 //! Whether the cluster has ever had a token. From its first token on, requests on loopback need one too.
 //!
 //! A replica that has seen no token holds only data that local programs could read before, so it may serve that data
-//! without a quorum. Anything newer must not leak: a write first catches up with the cluster, and the caller repeats the
-//! check after a read, which may have made the replica catch up.
+//! without a quorum. Newer data must not leak. So before a write, the replica catches up with the cluster; and after a
+//! read, which may have made the replica catch up, the caller repeats the check.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -16,9 +16,11 @@ use tokio::time::Instant;
 /// A member's cached knowledge of whether the cluster has ever had a token.
 #[derive(Debug, Default)]
 pub(crate) struct TokenExistenceCache {
-    /// Never reset: revoking the last token doesn't open the node.
+    /// Whether a token has ever been seen. Never reset, so revoking the last token doesn't make the node accessible
+    /// without one.
     is_seen: AtomicBool,
-    /// The position at which the replica last had no token, which saves the lookup while nothing is written.
+    /// The applied log position at which the replica was last found to have no token. The lookup is skipped until that
+    /// position changes.
     absent_at: Mutex<Option<Position>>,
     /// When the last successful linearizable check began.
     confirmed: Mutex<Option<Instant>>,
@@ -29,10 +31,10 @@ pub(crate) struct TokenExistenceCache {
 pub(super) enum ReplicaFreshness {
     /// The replica's current state is enough.
     Local,
-    /// The replica has caught up within [`LEASE`], if it knows a leader. For responses that begin before all their data
-    /// is read.
+    /// If a leader is known, the replica must have caught up with it within the last [`LEASE`]. Used for responses that
+    /// start streaming before all their data is read.
     Recent,
-    /// The replica catches up now, or the check fails.
+    /// The replica must catch up with the leader now; otherwise the check fails.
     Current,
 }
 
@@ -77,7 +79,8 @@ impl TokenExistenceCache {
     }
 }
 
-/// The common prefix of the tokens and of the marker that outlasts them, so that one lookup finds either.
+/// The reference name prefix shared by tokens and by the `tokens-required` marker, which remains after they are
+/// revoked. One lookup thus finds either.
 fn prefix() -> &'static str {
     TOKENS.trim_end_matches('/')
 }

@@ -15,14 +15,16 @@ use crate::handler_state::HandlerState;
 pub(super) enum AllowedHosts {
     /// `localhost` and loopback addresses.
     Loopback,
-    /// Also the sites and subdomains.
+    /// Loopback hosts, plus the gateway's configured sites and subdomain hosts.
     Gateway,
-    /// Also IP addresses, the host of the gateway's URL, and names that nobody can register in the public DNS.
+    /// Everything in `Gateway`, plus IP addresses, the host of the gateway's URL, and names that can't be registered in
+    /// the public DNS.
     Network,
 }
 
 impl AllowedHosts {
-    /// Checks the request's hosts. A request without one passes, since browsers always send it.
+    /// Checks that every host name in the request's `Host` headers and URI is allowed. A request with none passes,
+    /// since browsers always send one.
     pub(super) fn check(self, served: &HandlerState, request: &Parts) -> Result<(), &'static str> {
         let headers = request.headers.get_all(HOST).iter().map(|host| Authority::try_from(host.as_bytes()).ok());
         let mut hosts = headers.chain(request.uri.authority().cloned().map(Some));

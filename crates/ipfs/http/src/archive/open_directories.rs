@@ -14,7 +14,8 @@ use tokio::task::coop::consume_budget;
 
 use crate::read_ahead::{PrefetchedEntryAccess, entries_ahead, read_roots};
 
-/// Only the innermost directory stays decoded in memory. The entries of the others wait in a [`LinkStack`].
+/// The directories that an archive is currently inside. Only the innermost stays decoded in memory; the remaining
+/// entries of the others are kept in a [`LinkStack`].
 pub(super) struct OpenDirectories<A> {
     access: A,
     directories: Vec<OpenDirectory<A>>,
@@ -30,7 +31,7 @@ struct OpenDirectory<A> {
     /// The prefetched entries. `memory` is reserved for their root blocks.
     ahead: VecDeque<ListedEntry<A>>,
     memory: MemoryReservation,
-    /// The number of this directory's entries in the stack. `error` is reported after them.
+    /// The number of this directory's entries that are in the `LinkStack`. Any listing `error` is reported after them.
     suspended: u64,
     error: Option<ListError>,
 }
@@ -54,7 +55,8 @@ impl<A: BlockAccess + Clone + 'static> OpenDirectories<A> {
         self.directories.push(OpenDirectory { ahead: VecDeque::new(), memory, suspended: 0, error: None });
     }
 
-    /// Moves the remaining entries of the current directory to the stack.
+    /// Moves the current directory's remaining entries to the `LinkStack`, so that its blocks can be freed before a
+    /// subdirectory is entered.
     pub(super) async fn suspend(&mut self) -> Result<(), BlockAccessError> {
         let (Some(mut listing), Some(directory)) = (self.listing.take(), self.directories.last_mut()) else {
             return Ok(());

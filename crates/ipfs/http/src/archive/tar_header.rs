@@ -12,7 +12,8 @@ use crate::opened_root::OpenedRoot;
 /// The precision of stored times in an archive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TimePrecision {
-    /// Rounded to seconds, for archives that people keep: such times need no extension records.
+    /// Times are rounded to seconds, so they need no PAX extension records. Used for archives that users download and
+    /// keep.
     Seconds,
     Nanoseconds,
 }
@@ -20,7 +21,7 @@ pub(crate) enum TimePrecision {
 /// Builds the entry headers of one archive.
 pub(crate) struct TarHeaderBuilder {
     precision: TimePrecision,
-    /// For entries without a stored time.
+    /// The modification time to use for entries that don't store one.
     now: UnixFsTime,
 }
 
@@ -97,13 +98,13 @@ fn time_line(time: UnixFsTime) -> String {
     let nanoseconds = i128::from(time.seconds) * second + i128::from(time.nanoseconds);
     let sign = if nanoseconds < 0 { "-" } else { "" };
     let line = format!(" mtime={sign}{}.{:09}\n", nanoseconds.abs() / second, nanoseconds.abs() % second);
-    // The length counts its own digits, which are two for every time.
+    // A PAX record's length includes the digits of the length itself. For an `mtime` record there are always two.
     format!("{}{line}", line.len() + 2)
 }
 
 pub(crate) const RECORD_BYTES: usize = 512;
 
-/// Longer names are stored in a separate entry.
+/// The size of a tar header's name fields in bytes. Longer names are stored in a separate GNU long-name entry.
 const NAME_BYTES_MAX: usize = 100;
 
 /// The largest time that fits into the eleven octal digits of a header.

@@ -54,14 +54,14 @@ pub(crate) struct RequestSlots {
     transfers: FairRequestSlots,
     /// The subset of transfers that [`is_upload`] matches.
     uploads: FairRequestSlots,
-    /// The subset of uploads that belong to owners.
+    /// The subset of uploads that are made with an owner's token.
     imports: FairRequestSlots,
-    /// For refused uploads that are being read.
+    /// Limits how many rejected uploads have their bodies read and discarded at a time.
     drains: Semaphore,
 }
 
-/// Refuses requests beyond their client's share of the slots, and counts them. A request ends with the last byte of its
-/// response. This middleware must run after the one that finds the [`Caller`].
+/// Adds middleware that rejects and counts requests beyond their client's share of the request slots. A request keeps
+/// its slot until the last byte of its response. This middleware must run after the one that determines the [`Caller`].
 pub(crate) fn bounded(router: Router, slots: &Arc<RequestSlots>) -> Router {
     let slots = Arc::clone(slots);
     router.layer(from_fn(move |request: Request, next: Next| Arc::clone(&slots).serve(request, next)))
@@ -105,7 +105,7 @@ impl RequestSlots {
             return self.refusal();
         };
         let needs_transfer_slot = !is_upload && request.method() != Method::HEAD;
-        // Refusing the response to a write would hide that the write has completed.
+        // Never replace the response to a write with status 429, which would hide that the write has completed.
         let may_refuse = !may_write(&request);
         let mut response = next.run(request.map(|body| upload.watch_upload(body))).await;
         let length = length(&response);
@@ -128,7 +128,8 @@ impl RequestSlots {
         self.requests.wait(claim, requests_max).await
     }
 
-    /// Takes the scarcest slot first: aborting a stalled transfer for it frees the other slots too.
+    /// Acquires all the slots that an upload needs, the scarcest first: aborting a stalled transfer to get that slot
+    /// frees the other kinds too.
     fn take_for_upload(&self, claim: &RequestSlotClaim) -> Option<Vec<SlotPermit>> {
         let requests_max = self.requests_max();
         let members = self.served.node.memberships().borrow().membership.members().count();
@@ -158,8 +159,8 @@ fn length(response: &Response) -> Option<u64> {
     response.body().size_hint().exact().or_else(declared)
 }
 
-/// Whether a body of unknown length turns out to be small. If it isn't, the body is left truncated, and must not be
-/// sent.
+/// Buffers a body of unknown length, and returns whether it ends within the size and time limits for a small response.
+/// If not, the body is left truncated, and must not be sent.
 async fn ends_soon(body: &mut Body) -> bool {
     let mut rest = BodyStream::new(mem::take(body));
     let mut frames = Vec::new();
@@ -176,7 +177,7 @@ async fn ends_soon(body: &mut Body) -> bool {
         true
     };
     let is_small = timeout(SLOT_TIMEOUT, read).await.unwrap_or(false);
-    // hyper must flush the data that precedes an error before it sees the error.
+    // Yield before each buffered frame, so that hyper flushes the data that precedes an error before it sees the error.
     let replayed = stream::iter(frames).then(|frame| async move {
         yield_now().await;
         frame
@@ -185,24 +186,27 @@ async fn ends_soon(body: &mut Body) -> bool {
     is_small
 }
 
-/// The number of request slots per port whose buffers would take half of the memory budget if all clients were blocked.
+/// The maximum number of request slots per port that the memory budget allows: if all clients stalled, their buffers
+/// would fill half of it. Never below `REQUESTS_MIN`.
 fn affordable(budget_bytes: usize) -> usize {
     (budget_bytes / 2 / REQUEST_BUFFER_BYTES).max(REQUESTS_MIN)
 }
 
-/// Whether a request has a body, or may keep an import open as long as an upload does.
+/// Whether a request counts as an upload: it has a body, or is an RPC command that may keep an import open for as long
+/// as an upload does.
 fn is_upload(request: &Request) -> bool {
     let command = request.uri().path().strip_prefix("/api/v0/").unwrap_or_default();
     !request.body().is_end_stream()
         || ["pin/add", "pin/update", "files/read"].iter().any(|name| command.starts_with(name))
 }
 
-/// The whole cluster has one limit on open imports, so each member gives owners only its part.
+/// The maximum number of concurrent uploads by owners on this member: an equal share of the cluster-wide limit on open
+/// imports.
 fn imports_max(members: usize) -> usize {
     IMPORTS_MAX / members.max(1)
 }
 
-/// Transfers leave some slots to small responses.
+/// The maximum number of concurrent transfers. A sixteenth of the request slots is left for small responses.
 const fn transfers_max(requests_max: usize) -> usize {
     requests_max - requests_max / 16
 }
@@ -219,7 +223,8 @@ pub(crate) fn is_local(headers: &HeaderMap) -> bool {
         .all(|host| Authority::try_from(host.as_bytes()).is_ok_and(|host| is_loopback(&host)))
 }
 
-/// A response of this size usually fits into the buffers of the sockets, so it ends without waiting for its client.
+/// The maximum size of a response that needs no transfer slot. It usually fits in the socket buffers, so sending it
+/// doesn't wait for the client.
 const SMALL_BYTES_MAX: u64 = 64 << 10;
 
 /// The maximum number of requests that wait for a slot. A client that uses its full share of waiters and of slots must
@@ -229,7 +234,8 @@ const WAITING_MAX: usize = 1024;
 /// The minimum number of request slots, for embedders whose memory budget is below the setting's minimum.
 const REQUESTS_MIN: usize = 64;
 
-/// Lets a client without an owner run 240 uploads on one member, in a cluster of any size, with the usual budget.
+/// The lower bound for the upload limit, however small a member's share of imports is. With the default memory budget,
+/// it lets a client without an owner run 240 uploads on one member, in a cluster of any size.
 const UPLOADS_MIN: usize = 320;
 
 /// The maximum number of refused uploads that are read at a time. Together with the request slots, they must leave

@@ -1,8 +1,9 @@
 //! Buffers responses in memory until they are complete, in the cases where streaming would fail.
 //!
-//! - In HTTP/1.0, the default of nginx, a response without a length ends with the connection. A broken stream would
-//!   look complete.
-//! - At the first byte of a response, nginx stops forwarding the upload. Node and proxy would wait for each other.
+//! - In HTTP/1.0, which nginx uses by default, closing the connection ends a response that has no length, so a
+//!   truncated stream would look complete.
+//! - nginx stops forwarding an upload once it receives the first byte of the response, so the node and the proxy would
+//!   wait for each other.
 
 use std::net::Ipv4Addr;
 
@@ -32,11 +33,12 @@ use crate::rpc::error::RpcError;
 pub(crate) struct ResponseBuffers {
     response_bytes_max: usize,
     budget: MemoryBudget,
-    /// Lets one response at a time grow without spare memory, so that one can always finish.
+    /// A single permit that lets one buffered response grow even when the budget has no spare memory, so that one
+    /// response can always finish.
     overdraft: FairRequestSlots,
 }
 
-/// The beginning of a response. Its memory stays reserved until the bytes are sent.
+/// The part of a response that has been buffered so far. Its memory stays reserved until the bytes are sent.
 struct ResponseBuffer {
     bytes: Vec<u8>,
     reservation: MemoryReservation,
@@ -60,8 +62,8 @@ impl ResponseBuffers {
         Self { response_bytes_max: RESPONSE_BYTES_MAX, budget, overdraft: FairRequestSlots::default() }
     }
 
-    /// Gives a length to responses over HTTP/1.0, and to those for forwarded uploads. Charges the connection's buffers
-    /// to the budget while a request runs.
+    /// Adds middleware that buffers responses of unknown length to HTTP/1.0 requests and proxied uploads, so that they
+    /// get a `Content-Length`. Also charges the connection's buffers to the memory budget while a request runs.
     pub(crate) fn around(&self, router: Router) -> Router {
         let buffers = self.clone();
         router.layer(from_fn(move |request: Request, next: Next| {
@@ -94,13 +96,14 @@ impl ResponseBuffers {
         let body = match (filled, effect) {
             (Ok(()), _) => Body::from(bytes),
             (Err(truncation), RequestMutability::Reads) => return self.refusal(truncation),
-            // The buffered lines report the completed writes and the failure. The missing byte marks the response as
-            // broken.
+            // Send the buffered output, which reports the completed writes and the failure. Declare one byte more than
+            // is sent, so that the client sees a truncated response.
             (Err(BufferTruncationCause::Failed(error)), RequestMutability::Writes) => {
                 head.headers.insert(CONTENT_LENGTH, (bytes.len() + 1).into());
                 streamed(stream::iter([Ok(bytes), Err(error)]))
             }
-            // An error response would hide completed writes. A later failure is reported in the last line.
+            // Stream the rest, because an error response would hide the writes that have completed. A later failure is
+            // reported in the output's last line.
             (Err(BufferTruncationCause::TooLong), RequestMutability::Writes) => {
                 Body::from_stream(stream::iter([Ok(bytes)]).chain(rest))
             }
@@ -126,7 +129,8 @@ impl ResponseBuffers {
             if buffer.bytes.len() > SHORT_BYTES && buffer.overdraft.is_none() && self.budget.spare() == 0 {
                 match effect {
                     RequestMutability::Reads => buffer.overdraft = Some(self.acquire_overdraft(stall).await),
-                    // An upload may take hours, so it must not hold the overdraft permit.
+                    // An upload may take hours, so it must not hold the overdraft permit. Let its response grow instead
+                    // until twice the budget is in use.
                     RequestMutability::Writes if self.budget.used() / 2 < self.budget.total() => {}
                     RequestMutability::Writes => return Err(BufferTruncationCause::TooLong),
                 }
@@ -137,8 +141,8 @@ impl ResponseBuffers {
         Ok(())
     }
 
-    /// Waits for the overdraft permit. A stalled response loses the permit as it would lose a request slot, whichever
-    /// client it belongs to.
+    /// Waits for the overdraft permit. If the response that has it is stalled, it is aborted as it would be for a
+    /// request slot, whichever client it belongs to.
     async fn acquire_overdraft(&self, stall: &StallTracker) -> SlotPermit {
         let client = ClientShareKey::Address(Ipv4Addr::UNSPECIFIED.into());
         let claim = RequestSlotClaim { client, stalls: Some([StallTracker::default(), stall.clone()]) };
@@ -170,9 +174,9 @@ impl AsRef<[u8]> for ResponseBuffer {
     }
 }
 
-/// Guesses whether a proxy forwarded the request. nginx may add no header, but it writes the body length before the
-/// client's headers, whereas Go, curl and Python send their user agent first. A wrong guess only delays the progress
-/// lines.
+/// Guesses whether a proxy forwarded the request. nginx may add no header, but it sends the body length header before
+/// `User-Agent`, whereas Go, curl and Python send `User-Agent` first. A false positive only delays the upload's
+/// progress output.
 fn is_proxied(headers: &HeaderMap) -> bool {
     let mut behind_length = headers.keys().skip_while(|name| ![CONTENT_LENGTH, TRANSFER_ENCODING].contains(name));
     is_forwarded(headers) || behind_length.any(|name| name == USER_AGENT)

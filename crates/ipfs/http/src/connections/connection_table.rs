@@ -36,9 +36,9 @@ pub(crate) enum ConnectionKind {
 /// How many connections an address may have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PerAddressConnectionLimit {
-    /// One client's share.
+    /// The address may use only one client's fair share of the connections.
     Share,
-    /// All free connections.
+    /// The address may use all free connections.
     All,
 }
 
@@ -48,7 +48,7 @@ pub(crate) struct ConnectionPermit {
     handle: Arc<ConnectionHandle>,
 }
 
-/// A connection, as its requests see it.
+/// The handle through which a connection's requests mark it as busy or idle.
 #[derive(Debug)]
 pub(crate) struct ConnectionHandle {
     client: IpAddr,
@@ -108,7 +108,7 @@ struct ClientConnections {
 /// Whether a new connection can get a slot.
 enum ConnectionAdmissionOutcome {
     Free,
-    /// The slot of an idle connection, once that has closed.
+    /// The new connection gets the slot of an idle connection, after that one has closed.
     Behind(Arc<IdleEvictionSignals>),
     /// There is no slot that the client may take.
     Closed,
@@ -167,7 +167,7 @@ impl Drop for ConnectionPermit {
         if let ConnectionState::Idle(idle_sequence) = state
             && !taken.wake(*client, idle_sequence)
         {
-            // The slot has already been given to a new connection.
+            // This connection was evicted, and its slot is already promised to a new connection: let that one proceed.
             idle_close.gone.notify_one();
         } else {
             taken.leave(*client);

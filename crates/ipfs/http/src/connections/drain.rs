@@ -42,8 +42,8 @@ impl ConnectionDrain {
     pub async fn run(&self, time_max: Duration) {
         self.phase.send_replace(DrainPhase::Draining);
         if timeout(time_max, self.phase.closed()).await.is_err() {
-            // Cut off before the node stops, because its errors would end a streamed response in a way that many
-            // clients mistake for success.
+            // Cut off the remaining connections before the node stops. Otherwise the node's errors would end a streamed
+            // response in a way that many clients mistake for success.
             self.phase.send_replace(DrainPhase::TimedOut);
             let _threads_are_blocked = timeout(CUT_OFF_TIMEOUT, self.phase.closed()).await;
         }
@@ -100,7 +100,8 @@ impl DrainedListener {
                 accepted = listener.accept() => return Some(accepted),
             }
         }
-        // Closing resets the connections in the accept queue, whose clients may have sent their requests already.
+        // Accept the queued connections first: closing the listener would reset them, and their clients may have sent
+        // requests already.
         if let Some(Ok(listener)) = self.listener.take().map(TcpListener::into_std) {
             self.queued = iter::from_fn(|| listener.accept().ok()).take(QUEUED_MAX).collect();
         }

@@ -27,7 +27,7 @@ struct RequestSlotCounts {
     holders: HashMap<u64, RequestSlotClaim>,
     clients: HashMap<ClientShareKey, usize>,
     last_number: u64,
-    /// In arrival order, each with its capacity.
+    /// The requests that wait for a slot, in arrival order, each with the slot limit that applies to it.
     waiters: VecDeque<(RequestSlotClaim, usize, oneshot::Sender<SlotPermit>)>,
 }
 
@@ -54,7 +54,7 @@ pub(crate) struct SlotPermit {
     number: u64,
 }
 
-/// The use of a limited number of slots, as one client sees it.
+/// How many slots one client holds (`own`), and how many all clients hold (`all`), out of `capacity`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SlotUsage {
     pub(crate) own: usize,
@@ -120,7 +120,7 @@ impl RequestSlotCounts {
             })
             .max_by_key(|(duration, ..)| *duration);
         let Some((duration, number, stalls)) = longest else { return false };
-        // Both directions must end: an upload isn't polled while its response is blocked.
+        // Abort both the upload and the response: an upload isn't polled while its response is blocked.
         let has_ended = duration >= STALL_GRACE && stalls.each_ref().map(StallTracker::end).contains(&true);
         if has_ended {
             self.remove(number);
@@ -128,7 +128,7 @@ impl RequestSlotCounts {
         has_ended
     }
 
-    /// Does nothing if the slot was taken away before.
+    /// Releases slot `number`. Does nothing if the slot was already taken from its holder.
     fn remove(&mut self, number: u64) {
         if let Some(RequestSlotClaim { client, .. }) = self.holders.remove(&number)
             && let Some(own) = self.clients.get_mut(&client)
@@ -161,7 +161,8 @@ impl Drop for SlotPermit {
         });
         if let Some((claim, _, waiter)) = next.and_then(|next| slots.waiters.remove(next)) {
             let slot = self.fair_slots.insert(&mut slots, claim);
-            // If the waiter has just left, the slot is dropped here, which needs the lock.
+            // Unlock first: if the waiter was just cancelled, the permit is dropped here, and its `drop` takes the
+            // lock.
             drop(slots);
             let _cancelled = waiter.send(slot);
         }
@@ -184,7 +185,7 @@ impl SlotUsage {
     }
 }
 
-/// Maps all addresses that one client may have to a single address.
+/// Maps an IP address to the address that identifies its client: for IPv6, the /64 prefix.
 pub(crate) fn client_of(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         // Providers give a customer all addresses with the same first 64 bits.
@@ -213,7 +214,7 @@ mod tests {
         &claim.stalls.as_ref().unwrap()[0]
     }
 
-    /// Moves `bytes` and waits for more. Returns whether the transfer still runs.
+    /// Simulates a transfer of `bytes` bytes that then waits for more. Returns `false` if the transfer was aborted.
     fn transfer(claim: &RequestSlotClaim, bytes: usize) -> bool {
         let context = Context::from_waker(Waker::noop());
         let _moved = stall(claim).watch(&context, Poll::Ready(()), |()| bytes);

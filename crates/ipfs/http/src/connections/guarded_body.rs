@@ -1,4 +1,5 @@
-//! A body that keeps something, such as a request slot, until its last byte has left the buffers of the connection.
+//! A response body that keeps a value alive, such as a request slot, until its last byte has left the connection's
+//! buffers.
 
 use std::pin::Pin;
 use std::sync::Arc;

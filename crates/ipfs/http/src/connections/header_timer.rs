@@ -11,7 +11,8 @@ use tokio::time::{Instant, Sleep, sleep};
 
 use crate::connections::timeouts::HEADER_TIMEOUT;
 
-/// A connection is idle until a request's headers are complete. Each idle period has a number.
+/// The deadline for a request's headers. A connection counts as idle until the headers are complete, so the number of
+/// the idle period identifies the request.
 pub(crate) struct HeaderTimer {
     /// The idle period to which the deadline applies.
     period: Option<u64>,
@@ -19,7 +20,8 @@ pub(crate) struct HeaderTimer {
 }
 
 impl HeaderTimer {
-    /// Starts at once: a new connection must send a request.
+    /// Creates a timer that is already running, because a new connection must send its first request within the
+    /// timeout.
     pub(crate) fn new(period: Option<u64>) -> Self {
         Self { period, deadline: Box::pin(sleep(HEADER_TIMEOUT)) }
     }

@@ -54,7 +54,7 @@ where
         let permit = running.map(|running| RequestPermit::take(&load, running));
         let response_future = (request.headers().len() <= HEADERS_MAX).then(|| service.call(request));
         async move {
-            // The connection is about to be closed.
+            // Without a permit, the connection is being evicted, so don't run the request.
             let Some(permit) = permit else { return pending().await };
             let Some(response_future) = response_future else {
                 return Ok(StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE.into_response());
@@ -75,8 +75,9 @@ where
     tokio::select! {
         ended = connection.as_mut() => return ended,
         () = unused(&mut watched, idle_timeout) => {}
-        // A client that has stalled could hold many responses in memory by sending a new request now and then. The
-        // client of an overflow connection must reconnect to get a regular one.
+        // Shut down after a stalled response, or the client could keep many responses in memory by sending a new
+        // request now and then. Also shut down an overflow connection after its first request: its client must
+        // reconnect to get a regular one.
         _ = stalls.wait_for(|load| load.has_stalled || (is_overflow && load.has_begun)) => {}
         () = drain.begun() => {}
     }
@@ -85,7 +86,7 @@ where
     }
     // Tell the client to reconnect. Running requests, and the last bytes of responses, get time to finish.
     connection.as_mut().graceful_shutdown();
-    // Only closing the connection frees the buffer of an aborted response.
+    // Close sooner after a stall, because only closing the connection frees the buffer of an aborted response.
     let linger_time = if watched.borrow().has_stalled { STALL_GRACE } else { LINGER_TIME };
     tokio::select! {
         ended = connection.as_mut() => ended,
@@ -112,7 +113,7 @@ async fn idle(load: &mut watch::Receiver<ConnectionLoad>, wait_max: Duration) {
     }
 }
 
-/// The requests of a connection.
+/// The request activity on one HTTP/2 connection.
 #[derive(Clone, Copy, Debug, Default)]
 struct ConnectionLoad {
     running: usize,
@@ -121,7 +122,7 @@ struct ConnectionLoad {
     has_stalled: bool,
 }
 
-/// A request that runs until this is dropped.
+/// Counts a request as running on its connection until this value is dropped.
 struct RequestPermit {
     load: watch::Sender<ConnectionLoad>,
     running: Option<RunningRequest>,
@@ -201,10 +202,11 @@ fn forward(mut body: Body, permit: RequestPermit, stall: StallTracker) -> Body {
     Body::new(ForwardedBody { pieces: receiver, hint })
 }
 
-/// A response body that a task forwards. `None` marks the end: without it, the response was cut off.
+/// A response body that a task forwards through a channel. The task sends `None` at the end; if the channel closes
+/// without it, the response was cut off.
 struct ForwardedBody {
     pieces: mpsc::Receiver<Option<Result<Frame<Bytes>, axum::Error>>>,
-    /// Valid only before the first piece, which is when the length is sent.
+    /// The size of the original body. Valid only before the first chunk, which is when the length is sent.
     hint: SizeHint,
 }
 
@@ -226,17 +228,18 @@ impl HttpBody for ForwardedBody {
     }
 }
 
-/// The time for the last bytes of responses on a connection that is closing.
+/// How long a closing connection stays open to send the last bytes of its responses.
 const LINGER_TIME: Duration = Duration::from_secs(60);
 
 /// The maximum number of concurrent requests on a connection.
 const STREAMS_MAX: u32 = 64;
 
-/// Bytes of a request that may arrive before a command takes them.
+/// A stream's flow-control window: the maximum number of request bytes that may arrive before a command reads them.
 const STREAM_WINDOW: u32 = STREAM_BUFFER_BYTES as u32;
 
-/// Streams that wait for memory must not use up the window of the streams that hold it.
+/// The connection's flow-control window. It covers all stream windows, so that streams that wait for memory can't block
+/// the streams that hold it.
 const CONNECTION_WINDOW: u32 = STREAMS_MAX * STREAM_WINDOW;
 
-/// The longest piece of a response.
+/// The maximum size of one chunk of a response body.
 const PIECE_BYTES: usize = 32 << 10;

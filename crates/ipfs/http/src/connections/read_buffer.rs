@@ -34,7 +34,8 @@ impl<S: AsyncRead + Unpin> AsyncRead for ReadBudgetStream<S> {
         ready!(Pin::new(stream).poll_read(context, &mut short))?;
         let read = short.filled().len();
         buffer.advance(read);
-        // Idle connections keep their buffers, so they may take only half of the memory for read-ahead.
+        // Grow the buffer only while ample memory is spare: idle connections keep their buffers, so these may take only
+        // half of the memory for read-ahead.
         if read == *short_bytes && budget.total() / 6 < budget.spare() {
             *reservation = budget.try_reserve(READ_BUFFER_BYTES_MAX);
         }

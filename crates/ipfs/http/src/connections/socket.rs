@@ -23,9 +23,9 @@ pub(crate) struct ClientSocket {
     handle: Arc<ConnectionHandle>,
     writes: SocketWriteState,
     limits_unsent_bytes: bool,
-    /// The next attempt of a blocked write.
+    /// The timer for retrying a blocked write.
     retry: Option<Pin<Box<Sleep>>>,
-    /// The timeout for the client's last bytes, once our half is closed.
+    /// How long to keep discarding the client's input after the write half has been closed.
     lingering: Option<Pin<Box<Sleep>>>,
 }
 
@@ -43,8 +43,9 @@ impl ClientSocket {
         Self { stream, header_timer, handle, writes, limits_unsent_bytes: false, retry: None, lingering: None }
     }
 
-    /// Linux would queue 4 MiB for each paused client. Under that memory pressure it shrinks all send buffers, and
-    /// slow readers look stalled. Uploads are exempt, since many clients read only after they have sent everything.
+    /// Limits the unsent bytes that the kernel queues for this socket. Linux would queue 4 MiB for each paused client.
+    /// Under that memory pressure it shrinks all send buffers, and slow readers look stalled. Uploads are exempt, since
+    /// many clients read only after they have sent everything.
     fn limit_unsent_bytes(&mut self) {
         let is_wanted = !self.writes.is_upload.load(Ordering::Relaxed);
         if self.limits_unsent_bytes != is_wanted {
@@ -116,7 +117,8 @@ impl AsyncWrite for ClientSocket {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        // A flush means that the layers above have written out all their buffered data.
+        // The connection may become idle now: a flush means that the layers above have written out all their buffered
+        // data.
         self.handle.rest();
         Pin::new(&mut self.stream).poll_flush(context)
     }

@@ -47,7 +47,7 @@ impl RemoteEndpoint {
 }
 
 impl RequestSource {
-    /// A request that came through no connection counts as local.
+    /// Returns the source of a request. A request that didn't arrive over a connection counts as local.
     pub(crate) fn of(request: &Extensions) -> Self {
         let local = Self { address: Ipv4Addr::LOCALHOST.into(), is_remote: false, is_overflow: false };
         request.get::<Self>().copied().unwrap_or(local)

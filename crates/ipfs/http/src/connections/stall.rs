@@ -24,7 +24,7 @@ pub(crate) struct StallTracker(Arc<Mutex<StallState>>);
 struct StallState {
     /// The start of the current wait, and the task that waits.
     waiting: Option<(Instant, Waker)>,
-    /// The time of the earlier waits, and the bytes transferred, since the last progress.
+    /// The total time of the finished waits, and the bytes transferred, since the transfer last made progress.
     waited: Duration,
     bytes: usize,
     is_ended: bool,
@@ -36,12 +36,12 @@ struct StallState {
 pub(crate) struct StallError;
 
 impl StallTracker {
-    /// The stall that the request's connection records for the response.
+    /// Returns the stall tracker that the request's connection uses for the response.
     pub(crate) fn of_response(request: &Request) -> Self {
         request.extensions().get().cloned().unwrap_or_default()
     }
 
-    /// Records an attempt to move bytes, and passes on its outcome. Fails after [`end`](Self::end).
+    /// Records an attempt to transfer bytes, and passes on its outcome. Fails after [`end`](Self::end).
     pub(crate) fn watch<T>(
         &self,
         context: &Context<'_>,
@@ -64,7 +64,7 @@ impl StallTracker {
         Poll::Ready(Ok(outcome))
     }
 
-    /// Watches the body of a request.
+    /// Wraps a request body so that this tracker records the waits for its bytes.
     pub(crate) fn watch_upload(&self, body: Body) -> Body {
         if body.is_end_stream() { body } else { Body::new(StallTrackedBody { body, stall: self.clone() }) }
     }
@@ -101,7 +101,8 @@ struct StallTrackedBody {
     stall: StallTracker,
 }
 
-/// Stops the wait as soon as bytes arrive. A command that reads ahead may be too busy to poll its upload again.
+/// A waker that ends the recorded wait as soon as upload bytes arrive. A command that reads ahead may be too busy to
+/// poll its upload again.
 struct UploadWaker {
     stall: StallTracker,
     task: Waker,
@@ -122,7 +123,8 @@ impl HttpBody for StallTrackedBody {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        // The wait begins before the attempt, since another thread may call the waker at any time after it.
+        // Record the start of the wait before polling the body, since another thread may call the waker at any time
+        // after the poll.
         if let Poll::Ready(Err(stalled)) = self.stall.watch(context, Poll::<()>::Pending, |()| 0) {
             return Poll::Ready(Some(Err(axum::Error::new(stalled))));
         }
@@ -150,7 +152,7 @@ impl Drop for StallTrackedBody {
     }
 }
 
-/// Fewer bytes don't end a stall, so that a trickle can't keep a slot.
+/// The minimum number of bytes that ends a stall, so that a client can't keep a slot by trickling bytes.
 const PROGRESS_BYTES: usize = 16 << 10;
 
 #[cfg(test)]

@@ -8,8 +8,8 @@ pub(crate) const HEADERS_MAX: usize = 64;
 /// The maximum size of the request line and headers. Longer requests are refused with status 431.
 pub(crate) const HEADER_BYTES_MAX: usize = 16 << 10;
 
-/// The same for programs on this machine: command lines name many CIDs at once. Within this limit, hyper refuses a URL
-/// of 64 KiB or more with status 414.
+/// The maximum size of the request line and headers for clients on this machine, whose commands may list many CIDs at
+/// once. Within this limit, hyper refuses a URL of 64 KiB or more with status 414.
 pub(crate) const LOCAL_HEADER_BYTES_MAX: usize = 128 << 10;
 
 /// The longest read from a local HTTP/1.1 connection that has reserved no memory.
@@ -31,13 +31,15 @@ pub(crate) const HEADER_TIMEOUT: Duration = Duration::from_secs(10);
 /// A response that stalls for this long is aborted, even if nobody needs its slot.
 pub(crate) const STALL_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// A shorter stall never loses its slot. TCP shows a slow reader's progress only in steps of up to about 100 KiB.
+/// The minimum stall before a request can lose its slot. TCP shows a slow reader's progress only in steps of up to
+/// about 100 KiB.
 pub(crate) const STALL_GRACE: Duration = Duration::from_secs(20);
 
 /// How long a request waits for a slot.
 pub(crate) const SLOT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long an upload may keep the server waiting. The output of slow commands such as `sort` is uploaded as well.
+/// How long an upload may keep the server waiting. It is long because clients also upload the piped output of slow
+/// commands such as `sort`.
 pub(crate) const UPLOAD_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Each time this many bytes arrive, one second of [`UPLOAD_TIMEOUT`] is restored. Slower uploads fail with status 408.

@@ -47,7 +47,7 @@ pub(crate) fn forwarded_address(proxies: &[TrustedProxy], peer: IpAddr, headers:
     client
 }
 
-/// Some load balancers add the client's port.
+/// Parses one address of `X-Forwarded-For`. Some load balancers append the client's port.
 fn parse_hop(hop: &[u8]) -> Option<IpAddr> {
     let text = str::from_utf8(hop).ok()?.trim();
     text.parse::<IpAddr>().ok().or_else(|| text.parse::<SocketAddr>().ok().map(|address| address.ip()))

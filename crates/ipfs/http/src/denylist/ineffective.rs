@@ -1,4 +1,4 @@
-//! Rules that can never match. They aren't refused, because earlier releases accepted them.
+//! Detects denylist rules that can never match. They aren't refused, because earlier releases accepted them.
 
 use blockraft_blocks::Cid;
 use bytes::Bytes;

@@ -6,7 +6,7 @@ use percent_encoding::percent_decode_str;
 /// A line with one rule.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RuleLine<'a> {
-    /// The first word, without the mark of an exception.
+    /// The first word of the line, without the `!` that marks an exception.
     pub(super) item: &'a str,
     pub(super) is_exception: bool,
     /// Whether the line is an exception that lifts nothing, because Kubo would keep denying its path.
@@ -27,12 +27,14 @@ pub(super) enum PathScope {
 }
 
 impl<'a> RuleLine<'a> {
-    /// `None` if further words may be a second rule, or the rest of an exception's path.
+    /// Parses a line. Returns `None` if it is ambiguous: the words after the first may be a second rule, or the rest of
+    /// an exception's path.
     pub(super) fn parse(text: &'a str) -> Option<Self> {
         let (first, rest) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
         let item = first.trim_start_matches('!');
         let words = || rest.split_whitespace().take_while(|word| *word != "#");
-        // Release 0.3.0 accepted any words after a name, so they mustn't make its line unclear.
+        // Release 0.3.0 accepted any words after an `/ipns/` rule, so treat them as part of the path only where that
+        // can't make the line invalid.
         let of_name = item.strip_prefix("/ipns/").filter(|_| item == first && rest.len() + 4 <= TAIL_BYTES_MAX);
         let path = item
             .strip_prefix("/ipfs/")
@@ -50,9 +52,10 @@ impl<'a> RuleLine<'a> {
         (!is_unclear).then(|| Self { item, is_exception, is_ignored, status: status_hint(rest), tail })
     }
 
-    /// The paths that the text below the CID may mean; `None` if the text is unclear.
+    /// Returns all paths that the rule's text after the CID may mean; `None` if the text is invalid or too ambiguous.
     ///
-    /// Further words are part of a name, or a remark. A denial covers all readings, and an exception can't guess.
+    /// Words after the first may be part of a file name with spaces, or a remark. A denial covers every interpretation,
+    /// and an exception must have only one.
     pub(super) fn readings(self, path: &str) -> Option<Vec<(Vec<u8>, PathScope)>> {
         let mut readings = self.with_and_without_query(path)?;
         let mut longer = path.to_owned();
@@ -66,7 +69,8 @@ impl<'a> RuleLine<'a> {
         if self.is_ignored {
             readings.clear();
         } else if !self.is_exception {
-            // Kubo decodes the path like a query string, and treats even an encoded `*` as a wildcard.
+            // Also deny what Kubo would deny: it decodes the path like a query string, and treats even an encoded `*`
+            // as a wildcard.
             if path.contains('+') {
                 readings.extend(reading(&path.replace('+', " ")));
             }
@@ -77,7 +81,8 @@ impl<'a> RuleLine<'a> {
         Some(readings)
     }
 
-    /// `?` and `#` are part of a name, or come from a pasted address.
+    /// Returns the path both in full and cut at the first `?` or `#`, which may be part of a file name or come from a
+    /// pasted URL. `None` for an exception with such a character.
     fn with_and_without_query(self, path: &str) -> Option<Vec<(Vec<u8>, PathScope)>> {
         match path.split_once(['?', '#']) {
             None => Some(vec![reading(path)?]),
@@ -95,7 +100,7 @@ fn reading(text: &str) -> Option<(Vec<u8>, PathScope)> {
     }
     let bytes: Vec<u8> = percent_decode_str(text).collect();
     let mut parts = bytes.split(|byte| *byte == b'/');
-    // In `.*`, the dot begins a name.
+    // Don't normalise the last segment of a prefix rule: in `.*`, the dot is the start of a file name.
     let beginning = if scope == PathScope::Beginning { parts.next_back() } else { None };
     let mut names = Vec::new();
     for part in parts {

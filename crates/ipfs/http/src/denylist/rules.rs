@@ -6,7 +6,7 @@ use blockraft_blocks::Multihash;
 #[derive(Clone, Debug, Default)]
 pub(super) struct RuleTable<T>(Vec<(DigestPrefix, RuleNumber, T)>);
 
-/// The number of a rule in its list. Of several matching rules, the highest number wins.
+/// The position of a rule in its list. Of several matching rules, the highest number wins.
 pub(super) type RuleNumber = u32;
 
 /// The start of a digest. With 160 bits, nobody can find other content that matches a rule.
@@ -25,7 +25,8 @@ impl<T> RuleTable<T> {
         self.with_key(key(&hash))
     }
 
-    /// Pairs each rule that no equal rule overrides with the last equal rule of `other`.
+    /// Pairs each rule of this table with the last identical rule in `other`, if there is one. Skips rules that a later
+    /// identical rule overrides.
     pub(super) fn paired_with(&self, other: &Self) -> impl Iterator<Item = (RuleNumber, Option<RuleNumber>)>
     where
         T: PartialEq,

@@ -21,7 +21,7 @@ impl RuleSubject {
 
     /// Accepts a key as a peer id or as a CID in any base. Anything else is a domain.
     pub(super) fn of_name(name: &str) -> Self {
-        // Decoding takes quadratic time.
+        // Limit the length first, because base decoding takes quadratic time.
         let bytes = Some(name).filter(|name| name.len() <= KEY_TEXT_BYTES_MAX).and_then(|name| {
             if name.starts_with(['1', 'Q']) {
                 Base::Base58Btc.decode(name).ok().map(|multihash| cid_bytes(LIBP2P_KEY, &multihash))
@@ -48,8 +48,8 @@ impl RuleSubject {
     /// The texts whose hashes a list may use to denote a path.
     pub(super) fn hashed_texts(&self, path: &[u8]) -> Vec<Vec<u8>> {
         let cid = |codec, multihash: &[u8]| multibase::encode(Base::Base32Lower, cid_bytes(codec, multihash));
-        // Legacy lists hash a CIDv1, including its codec, and always a slash. Any other codec would address the same
-        // bytes, so several are tried.
+        // Legacy lists hash a CIDv1, including its codec, and always a slash after it. A CID with another codec
+        // addresses the same bytes, so try several codecs.
         let (modern, legacy) = match self {
             Self::Block(multihash, own) => {
                 let codecs = CODECS.into_iter().filter(|codec| codec != own).chain([*own]);
@@ -84,11 +84,11 @@ fn cid_bytes(codec: Codec, multihash: &[u8]) -> Vec<u8> {
     [&[1][..], encode::u64(codec.0, &mut encode::u64_buffer()), multihash].concat()
 }
 
-/// The codecs that are tried for older lists.
+/// The codecs that are tried when matching a block against legacy hashed rules.
 const CODECS: [Codec; 7] =
     [Codec::RAW, Codec::DAG_PB, Codec::DAG_CBOR, Codec::DAG_JSON, dag_jose::CODEC, Codec::CBOR, Codec::JSON];
 
 const LIBP2P_KEY: Codec = Codec(0x72);
 
-/// Enough for any key, even in base 2.
+/// The maximum length of an IPNS key as text. Enough for any key, even in base 2.
 const KEY_TEXT_BYTES_MAX: usize = 1_024;

@@ -19,7 +19,7 @@ use crate::gateway::range::{announce, part};
 use crate::gateway::request::{GatewayRequest, ResponseBodyPresence};
 use crate::gateway::streamed::streamed;
 
-/// The block at the end of the path, for clients that verify it.
+/// Serves the raw block at the end of the path, for clients that verify it.
 pub(crate) async fn raw(
     access: &GatewayBlockAccess,
     gateway_request: &GatewayRequest,
@@ -33,7 +33,8 @@ pub(crate) async fn raw(
     send(access, gateway_request, cid, headers).await
 }
 
-/// The block at the end of the path, provided that the codec fits `form`. No block is converted.
+/// Serves the block at the end of the path, provided that its codec matches the requested format `form`. Blocks are
+/// never converted.
 pub(crate) async fn value(
     access: &GatewayBlockAccess,
     gateway_request: &GatewayRequest,
@@ -92,7 +93,7 @@ async fn send(
     Ok(headers.finish(status, streamed(stream::iter([Ok(first)]).chain(pieces))))
 }
 
-/// The length, without reading the bytes.
+/// Returns the length of a block without reading its bytes.
 pub(crate) async fn length(access: &GatewayBlockAccess, cid: &Cid) -> Result<u64, GatewayError> {
     match cid.target() {
         CidTarget::Inline(bytes) => Ok(bytes.len() as u64),
@@ -117,5 +118,6 @@ fn absent(cid: &Cid) -> FetchError {
     FetchError::Absent(AbsentBlock { cid: cid.clone() })
 }
 
-/// Such a block fits the buffer that its request is charged for.
+/// The maximum size of a block that is sent in one piece instead of being streamed. Such a block fits the buffer memory
+/// that every request is charged for.
 const SHORT_BLOCK_BYTES_MAX: u64 = 64 << 10;

@@ -26,7 +26,7 @@ use crate::gateway::public_blocks::GatewayBlockAccess;
 use crate::gateway::request::{GatewayRequest, ResponseBodyPresence};
 use crate::gateway::streamed::{streamed, unsent};
 
-/// An incomplete CAR file. The server breaks the connection, so clients notice.
+/// An error that leaves a CAR response incomplete. The server breaks the connection, so that clients notice.
 #[derive(Debug, Error)]
 enum CarStreamError {
     #[error(transparent)]
@@ -58,7 +58,7 @@ impl CarStreamError {
 
 type CarBlockStream = BoxStream<'static, Result<(Cid, Block), CarStreamError>>;
 
-/// Sends the blocks that `form` chooses.
+/// Responds with a CAR file of the blocks that `form` selects.
 pub(crate) async fn car(
     access: &GatewayBlockAccess,
     gateway_request: &GatewayRequest,
@@ -67,7 +67,7 @@ pub(crate) async fn car(
 ) -> Result<Response, GatewayError> {
     let CarFormat { scope, repeats } = form;
     let end = &traversal.end;
-    // Status 404 is possible only before the first byte is sent.
+    // Check that the last block exists now, because status 404 can only be sent before the first byte.
     length(access, end).await?;
     let dups = if repeats == CarDuplicatePolicy::Sent { "y" } else { "n" };
     let choice = format!("{} {scope:?} {dups}", gateway_request.path);
@@ -85,7 +85,7 @@ pub(crate) async fn car(
     let entity = match scope {
         // The path ends inside of a block: the block alone proves the value.
         _ if traversal.rest == PathRemainder::Inside => Some(EntityReader::Block),
-        // All blocks below a file's root belong to the file.
+        // A whole file is sent like a whole DAG, because all blocks below a file's root belong to the file.
         DagScope::Entity(bytes) => {
             let entity = entity(access, end, bytes).await?;
             let is_whole_file = bytes == EntityByteRange::ALL && matches!(entity, EntityReader::File(_));
@@ -125,7 +125,7 @@ async fn links_in(codec: Codec, value: Bytes) -> Result<Vec<Cid>, GatewayError> 
     found.map_err(|error| GatewayError::of(StatusCode::NOT_IMPLEMENTED, &error))
 }
 
-/// Everything below `roots`. Blocks of codecs with unknown links count as blocks without links.
+/// Streams all blocks reachable from `roots`. A block whose codec can't be searched for links counts as having none.
 fn all(access: GatewayBlockAccess, roots: Vec<Cid>, repeats: CarDuplicatePolicy) -> CarBlockStream {
     let repeats = match repeats {
         CarDuplicatePolicy::Sent => DuplicatePolicy::Visited,
@@ -142,7 +142,7 @@ fn all(access: GatewayBlockAccess, roots: Vec<Cid>, repeats: CarDuplicatePolicy)
     visits_large(access, roots, options).map(move |visit| block(visit?)).boxed()
 }
 
-/// The bytes of the file.
+/// Encodes `blocks` as a CAR file with the root `root`, and streams its bytes.
 fn file(
     access: GatewayBlockAccess,
     root: Cid,
@@ -154,7 +154,7 @@ fn file(
     let mut sent = CidMap::new(&access.memory_budget());
     let pieces = blocks.map(move |block| {
         let (cid, block) = block?;
-        // A malicious DAG of 100 blocks can have 2^50 paths.
+        // Limit the visits, including repeats: a malicious DAG of 100 blocks can have 2^50 paths.
         met += 1;
         if met > BLOCKS_MAX {
             return Err(CarStreamError::TooMany);

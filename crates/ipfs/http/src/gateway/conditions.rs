@@ -1,4 +1,4 @@
-//! The headers `If-…`, in the order of RFC 9110, section 13.2.2.
+//! Evaluates the conditional request headers (`If-…`) in the order of RFC 9110, section 13.2.2.
 
 use std::iter::once;
 use std::time::SystemTime;
@@ -28,7 +28,7 @@ pub(crate) fn unmet(request: &HeaderMap, response: &ResponseHeaders) -> Option<S
     is_current.then_some(StatusCode::NOT_MODIFIED)
 }
 
-/// Whether a range of this response matches the parts that the client already has (`If-Range`).
+/// Whether a range may be sent: the request has no `If-Range`, or its value matches this response.
 pub(crate) fn allows_range(request: &HeaderMap, response: &ResponseHeaders) -> bool {
     let etag = response.get(&header::ETAG).unwrap_or_default();
     // `IfRange` would accept any later date, but RFC 9110 demands an equal one.
@@ -45,7 +45,7 @@ pub(crate) fn is_known(request: &HeaderMap, etag: &str) -> bool {
 /// Whether the comparison with `etag` holds for one of the entity tags in a header of the request.
 fn holds<H: Header>(request: &HeaderMap, etag: &str, compare: impl Fn(&H, &ETag) -> bool) -> bool {
     let lists = request.get_all(H::name()).iter().filter_map(|value| value.to_str().ok());
-    // White space inside a tag is invalid, and makes the library panic in a debug build.
+    // Skip tags that contain white space: they are invalid, and make the header parser panic in a debug build.
     let tags = lists.flat_map(|list| list.split(',')).map(str::trim).filter(|tag| !tag.contains([' ', '\t']));
     tags.filter_map(|tag| H::decode(&mut once(&HeaderValue::from_str(tag).ok()?)).ok())
         .any(|sent| etag.parse().is_ok_and(|etag| compare(&sent, &etag)))

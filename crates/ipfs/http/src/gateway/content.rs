@@ -70,7 +70,7 @@ async fn directory(
     traversal: &PathTraversal,
     headers: ResponseHeaders,
 ) -> Result<Response, GatewayError> {
-    // The tool `go` reads the page without following redirects.
+    // Redirect to the path with a trailing slash, except for `go get`, which doesn't follow redirects.
     if !gateway_request.is_directory() && gateway_request.query.get("go-get") != Some("1") {
         return Ok(add_slash(gateway_request));
     }
@@ -132,7 +132,8 @@ async fn file(
         None if name == INDEX => "text/html".to_owned(),
         None => match beginning(&file).await {
             Ok(beginning) => by_bytes(&beginning, file.bytes),
-            // A range that starts later in the file must not fail because the first block is absent.
+            // Fall back to an unknown media type: a range that starts later in the file must not fail because the first
+            // block is absent.
             Err(refusal) if refusal.status == StatusCode::NOT_FOUND && range.start > 0 => UNKNOWN.to_owned(),
             Err(refusal) => return Err(refusal),
         },
@@ -149,7 +150,8 @@ async fn file(
     Ok(headers.finish(status, streamed(pieces)))
 }
 
-/// The first bytes of a file, up to the first absent block after the first byte.
+/// Reads the first bytes of a file, to detect its media type. Stops at an absent block, which is an error only if no
+/// byte was read.
 async fn beginning(file: &PublicFile) -> Result<Vec<u8>, GatewayError> {
     let mut pieces = cat(file.access.clone(), file.cid.clone(), 0..BEGINNING_BYTES);
     let mut beginning = Vec::new();
@@ -177,5 +179,5 @@ fn symlink(gateway_request: &GatewayRequest, mut headers: ResponseHeaders, targe
     }
 }
 
-/// The name of index pages.
+/// The file name of a directory's index page.
 pub(crate) const INDEX: &str = "index.html";

@@ -74,7 +74,7 @@ fn range(EntityByteRange { first, last }: EntityByteRange, length: u64) -> Optio
     (!is_outside).then(|| within(first)..within(end))
 }
 
-/// The blocks in depth-first order. Repeated blocks come again.
+/// Streams the entity's blocks in depth-first order. A block that is linked several times is returned each time.
 pub(crate) fn blocks<A: BlockAccess + 'static>(
     access: A,
     root: Cid,
@@ -112,7 +112,7 @@ struct EntityBlocks<A> {
     memory: MemoryReservation,
     /// How many more reads fetch only one block, because the client was slow.
     slow_reads: usize,
-    /// Reported after the block that caused it.
+    /// An error to report after the block that caused it has been returned.
     failure: Option<EntityError>,
 }
 
@@ -146,7 +146,8 @@ impl<A: BlockAccess> EntityBlocks<A> {
             self.memory = budget.reserve(wanted.len() * BLOCK_BYTES).await;
             self.fetch(name, &wanted).await.map_err(FetchError::from)?;
             self.memory.resize(self.ahead.values().map(|block| block.bytes().len()).sum());
-            // With a longer look-ahead, the reader would use a repeated block for several positions at once.
+            // Reset the look-ahead to one block, or the reader would use a repeated block for several positions at
+            // once.
             self.look_ahead(1);
         }
         let block = self.ahead.get(&name).ok_or_else(absent)?.clone();
@@ -201,5 +202,5 @@ impl<A: BlockAccess> EntityBlocks<A> {
 /// The maximum number of blocks in one batch read.
 const BLOCKS_AHEAD: usize = 16;
 
-/// The expected length of a block.
+/// The block size that is assumed when reserving memory for a batch read.
 const BLOCK_BYTES: usize = 1 << 20;

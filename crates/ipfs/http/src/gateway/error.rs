@@ -22,7 +22,7 @@ pub(crate) struct GatewayError {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum GatewayErrorCause {
-    /// The cluster lacks a block. The content may exist all the same.
+    /// A block isn't stored in the cluster. The content may still exist elsewhere.
     AbsentBlock,
     /// A block exists only in the bucket, which failed.
     Bucket,
@@ -36,7 +36,7 @@ impl GatewayError {
         Self { status, text: text.into(), cause: GatewayErrorCause::Other }
     }
 
-    /// Whether the content has no such path.
+    /// Whether the error means that the requested path doesn't exist in the content.
     pub(crate) fn is_about_a_name(&self) -> bool {
         self.status == StatusCode::NOT_FOUND && self.cause != GatewayErrorCause::AbsentBlock
     }
@@ -61,7 +61,7 @@ impl GatewayError {
         Self::of(StatusCode::UNAUTHORIZED, &PrivateBlockError)
     }
 
-    /// The error for content on a denylist. It names the list, because an exception works only there.
+    /// The error for content on a denylist. It says which list, because an exception only works in the same list.
     pub(crate) fn denied(denial: &DenylistMatch) -> Self {
         let (status, text) = match denial.reason {
             DenialReason::Choice => (StatusCode::GONE, "the operator doesn't serve this content"),
@@ -72,7 +72,8 @@ impl GatewayError {
         let list = match denial.list.as_deref() {
             None => "this node's own list",
             Some("") => "http_denylist",
-            // A list's appended rules and its own blocks are held under `KEY:PART`, which isn't a setting.
+            // Show only the setting's key: a list's appended rules and its own blocks are stored under `KEY:PART`,
+            // which isn't a setting.
             Some(key) => key.split_once(':').map_or(key, |(key, _)| key),
         };
         Self::new(status, format!("{text}\ndenied by {list}"))
@@ -97,11 +98,11 @@ impl IntoResponse for GatewayError {
         let headers =
             [(header::CONTENT_TYPE, "text/plain; charset=utf-8"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")];
         let is_bucket = self.cause == GatewayErrorCause::Bucket;
-        // An outage of a bucket lasts longer than an election.
+        // Ask clients to wait longer after a bucket failure, which usually lasts longer than a leader election.
         let retry = is_temporary.then_some([(header::RETRY_AFTER, if is_bucket { "10" } else { "1" })]);
         let needs_token = self.status == StatusCode::UNAUTHORIZED;
         let challenge = needs_token.then_some([(header::WWW_AUTHENTICATE, "Bearer")]);
-        // Without a limit, browsers keep a 410 after the takedown is lifted.
+        // Always send `Cache-Control`, or browsers would keep a cached 410 after the takedown is lifted.
         let caching = [(header::CACHE_CONTROL, if is_bucket || needs_token { "no-store" } else { "public, no-cache" })];
         (self.status, headers, retry, challenge, caching, self.text + "\n").into_response()
     }
@@ -156,7 +157,7 @@ impl From<OpenRootError> for GatewayError {
     }
 }
 
-/// None of the errors means that a block is absent.
+/// Maps a read error to an HTTP status. It is never 404, because no read error means that a block is absent.
 fn status(error: &ReadError) -> StatusCode {
     match error {
         ReadError::NotConfirmed { .. } | ReadError::NoCopy { .. } | ReadError::Stopping => {

@@ -30,12 +30,12 @@ pub(crate) enum RedirectAction {
 #[derive(Debug)]
 pub(crate) struct SiteFiles<'a, A> {
     blocks: &'a A,
-    /// The denylists and the directory cache of a gateway.
+    /// Provides the gateway's denylists and directory cache; `None` outside a gateway.
     gateway: Option<&'a GatewayBlockAccess>,
     root: Cid,
 }
 
-/// Applies the first matching rule, if any. A rule that names another page changes `gateway_request`.
+/// Applies the first matching `_redirects` rule, if any. A rule that serves another page rewrites `gateway_request`.
 pub(crate) async fn fallback(
     access: &GatewayBlockAccess,
     gateway_request: &mut GatewayRequest,
@@ -53,7 +53,8 @@ pub(crate) async fn fallback(
     }
     gateway_request.path = site.page(&destination).await?;
     if status != StatusCode::OK {
-        // Ranges, conditions and download file names were meant for the absent content.
+        // Drop the range, the conditions and the download file name: they were meant for the missing content, not for
+        // this error page.
         let conditions =
             [header::IF_MATCH, header::IF_NONE_MATCH, header::IF_MODIFIED_SINCE, header::IF_UNMODIFIED_SINCE];
         for name in conditions.into_iter().chain([header::RANGE]) {
@@ -87,7 +88,7 @@ impl<'a, A: BlockAccess + Clone> SiteFiles<'a, A> {
             return Err(unusable(&cause));
         }
         let pieces: Vec<Bytes> = cat(self.blocks.clone(), cid, 0..bytes).try_collect().await?;
-        // A comment in another encoding does no harm.
+        // Decode lossily, so that a comment in another encoding doesn't invalidate the file.
         Ok(Some(String::from_utf8_lossy(&pieces.concat()).into_owned()))
     }
 
@@ -129,7 +130,7 @@ fn not_a_file(path: &ContentPath) -> GatewayError {
     unusable(&format!("{path} is not a file"))
 }
 
-/// Conformance tests look for the first words.
+/// The error for an invalid `_redirects` file. The gateway conformance tests match on the first words of its message.
 fn unusable(cause: &str) -> GatewayError {
     GatewayError::new(StatusCode::INTERNAL_SERVER_ERROR, format!("could not parse _redirects: {cause}"))
 }

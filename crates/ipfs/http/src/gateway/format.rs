@@ -17,7 +17,7 @@ pub(crate) enum ResponseFormat {
     Tar,
     /// The bytes of the block, provided that the block has a matching codec.
     Value(ValueFormat),
-    /// Whatever the content is: a file or a directory.
+    /// The content itself, as a browser expects it: a file or a directory.
     Content,
 }
 
@@ -35,7 +35,7 @@ pub(crate) enum DagScope {
     Block,
     /// The blocks needed to read a file, or to list a directory.
     Entity(EntityByteRange),
-    /// Everything.
+    /// The whole DAG below the end of the path.
     All,
 }
 
@@ -66,12 +66,12 @@ pub(crate) struct ValueFormat {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ChosenFormat {
     pub(crate) form: ResponseFormat,
-    /// The parameters that would choose the same format in the query, if the query doesn't.
+    /// The query parameters that would select this format; `None` if the query already selects it in full.
     pub(crate) missing_in_query: Option<Vec<(&'static str, String)>>,
 }
 
 impl ChosenFormat {
-    /// Content as it is.
+    /// The default choice: the content itself, as a file or a directory.
     pub(crate) const CONTENT: Self = Self { form: ResponseFormat::Content, missing_in_query: None };
 
     /// Chooses the format. The query wins over the header.
@@ -115,7 +115,7 @@ pub(crate) fn is_record(query: &GatewayQuery, headers: &HeaderMap) -> bool {
         == Some("ipns-record")
 }
 
-/// Whether the specifications have a format of this name.
+/// Whether `name` is a response format in the IPFS gateway specifications.
 pub(crate) fn is_format(name: &str) -> bool {
     matches!(name, "raw" | "car" | "tar" | "ipns-record") || VALUE_FORMATS.iter().any(|form| form.name == name)
 }

@@ -35,7 +35,7 @@ impl ResponseHeaders {
         headers
     }
 
-    /// Sets a header. A value that no header can hold is left out.
+    /// Sets a header, unless `value` isn't a valid header value.
     pub(crate) fn set(&mut self, name: HeaderName, value: &str) {
         if let Ok(value) = HeaderValue::from_bytes(value.as_bytes()) {
             self.0.insert(name, value);
@@ -63,7 +63,7 @@ impl ResponseHeaders {
         self.set(header::X_CONTENT_TYPE_OPTIONS, "nosniff");
     }
 
-    /// Follows the parameters `download` and `filename`.
+    /// Sets `Content-Disposition` according to the query parameters `download` and `filename`.
     pub(crate) fn dispose_as_asked(&mut self, gateway_request: &GatewayRequest, name: &str) {
         let is_download = is_download(gateway_request);
         let chosen_name = gateway_request.query.filled("filename");
@@ -114,11 +114,11 @@ pub(crate) fn disposition(treatment: &str, name: &str) -> String {
 const PATH: HeaderName = HeaderName::from_static("x-ipfs-path");
 const ROOTS: HeaderName = HeaderName::from_static("x-ipfs-roots");
 
-/// Content under a CID never changes.
+/// The `Cache-Control` value for content addressed by CID, which never changes.
 const IMMUTABLE: &str = "public, max-age=29030400, immutable";
 
-/// In seconds since 1970.
+/// The start of the year 10000, in seconds since 1970.
 const YEAR_10000: u64 = 253_402_300_800;
 
-/// All that RFC 8187 wants encoded in a file name, and a little more.
+/// The characters that are percent-encoded in a file name: all that RFC 8187 requires, and a few more.
 const OUTSIDE_NAMES: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');

@@ -43,7 +43,8 @@ async fn dispatch(
         let may_be_linked = served.node.swarm().is_some() && linked_domain(&origin, &parts).is_some();
         if is_of_content.unwrap_or(may_be_linked) {
             let response = next.run(Request::from_parts(parts.clone(), body)).await;
-            // A private gateway refuses a load balancer before it looks for a DNSLink record.
+            // Treat a refusal like a missing DNSLink record: a private gateway refuses a load balancer's health check
+            // before it looks for the record.
             let is_refused = matches!(response.status(), StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN);
             let is_unlinked = response.extensions().get::<MissingDnsLinkMarker>().is_some() || is_refused;
             if is_of_content.is_some() || !is_unlinked {
@@ -53,7 +54,7 @@ async fn dispatch(
     }
     let checked = TowerToHyperService::new(checks).call(Request::from_parts(parts, Body::empty()));
     let mut response = checked.await.into_response();
-    // The host may become a site.
+    // Forbid caching, because the host may later become a site with its own content at this path.
     response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
     response
 }

@@ -20,7 +20,7 @@ pub(crate) fn page_headers(gateway_request: &GatewayRequest, traversal: &PathTra
         traversal,
         &format!("\"{kind}-{}_CID-{}\"", env!("CARGO_PKG_VERSION"), traversal.end),
     );
-    // Another release may generate a different page.
+    // The page isn't marked immutable, because another release may generate a different one.
     headers.set(header::CACHE_CONTROL, "public, max-age=604800, stale-while-revalidate=2678400");
     headers.set(header::CONTENT_TYPE, "text/html");
     headers.set(header::X_CONTENT_TYPE_OPTIONS, "nosniff");
@@ -34,7 +34,8 @@ pub(crate) fn add_slash(gateway_request: &GatewayRequest) -> Response {
     (StatusCode::MOVED_PERMANENTLY, [(header::LOCATION, directory(gateway_request) + &query)]).into_response()
 }
 
-/// The client's path with one slash at each end. Two leading slashes would name another host.
+/// Returns the client's path with exactly one slash at each end. In a URL, two leading slashes would point to another
+/// host.
 pub(crate) fn directory(gateway_request: &GatewayRequest) -> String {
     let names = gateway_request.raw_path.split('/').filter(|name| !name.is_empty());
     names.fold("/".to_owned(), |path, name| format!("{path}{}/", utf8_percent_encode(name, OUTSIDE_PATHS)))
@@ -75,12 +76,12 @@ pub(crate) fn opening(gateway_request: &GatewayRequest, title: &str) -> String {
     )
 }
 
-/// A name as a part of an address.
+/// Percent-encodes a file name for use in a URL.
 pub(crate) fn encode(name: &[u8]) -> String {
     percent_encode(name, OUTSIDE_NAMES).to_string()
 }
 
-/// A user's text for the reader of a page, with hidden characters made visible. Not for addresses.
+/// Prepares untrusted text for display in a page, with hidden characters made visible. Not for URLs.
 pub(crate) fn visible(text: &str) -> String {
     escape(&escaped(text).to_string())
 }
@@ -102,10 +103,11 @@ pub(crate) fn escape(text: &str) -> String {
 
 pub(crate) const CLOSING: &str = "</body>\n</html>\n";
 
-/// Nothing in the page may run, load, or show the page inside of another.
+/// The Content Security Policy of generated pages: they may not run scripts, load resources, or be framed by another
+/// page.
 const POLICY: &str = "default-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
 const OUTSIDE_NAMES: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
-/// For paths that are encoded already. Browsers read a backslash as a slash.
+/// The characters to escape in a path that is already percent-encoded. Browsers read a backslash as a slash.
 const OUTSIDE_PATHS: &AsciiSet = &CONTROLS.add(b'\\').add(b'"');

@@ -8,7 +8,7 @@ pub(crate) fn by_name(name: &str) -> Option<String> {
     let ending = name.rsplit_once('.')?.1.to_ascii_lowercase();
     let registered = REGISTERED.iter().find(|(known, _)| *known == ending).map(|(_, media_type)| *media_type);
     let media_type = registered.or_else(|| mime_guess::from_ext(&ending).first_raw())?;
-    // A page names its own encoding, and a header would overrule it.
+    // Add no charset for HTML: a page declares its own encoding, and the header would override it.
     let is_text = media_type.starts_with("text/") && media_type != HTML && !media_type.contains("charset");
     Some(if is_text { format!("{media_type}; charset=utf-8") } else { media_type.to_owned() })
 }
@@ -35,7 +35,7 @@ pub(crate) fn by_bytes(beginning: &[u8], bytes: u64) -> String {
     media_type.to_owned()
 }
 
-/// HTML by the tags of the MIME Sniffing Standard, SVG, and other XML.
+/// Detects HTML (by the tags that the MIME Sniffing Standard lists), SVG, and other XML.
 fn markup(text: &[u8]) -> Option<&'static str> {
     let text = text.strip_prefix(b"<")?.to_ascii_lowercase();
     let tag = text.split(|byte| byte.is_ascii_whitespace() || *byte == b'>').next()?;
@@ -52,7 +52,7 @@ fn markup(text: &[u8]) -> Option<&'static str> {
     }
 }
 
-/// The type of one JSON map or list, or of several on lines of their own.
+/// Returns the media type if `text` is one JSON object or array, or several on separate lines.
 fn json(text: &[u8], is_whole: bool) -> Option<&'static str> {
     let is_json = |text: &[u8]| {
         matches!(text.first(), Some(b'{' | b'['))
@@ -84,7 +84,8 @@ const HTML: &str = "text/html";
 
 const HTML_TAGS: &str = "a b body br div font h1 head html iframe p script style table title";
 
-/// Formats that may consist of text. Other signatures are so short that texts begin with them by chance.
+/// The media types whose file signature is trusted even if the file looks like text. Other signatures are so short that
+/// text files begin with them by chance.
 const AS_TEXT: [&str; 7] = [
     "application/pdf",
     "application/postscript",
@@ -95,7 +96,7 @@ const AS_TEXT: [&str; 7] = [
     "text/x-shellscript",
 ];
 
-/// Types of `file_format`, with the names that browsers know.
+/// Maps media types that `file_format` reports to the equivalents that browsers know.
 const USUAL: [(&str, &str); 4] = [
     ("application/mp4", "video/mp4"),
     ("application/x-ebml", "video/webm"),

@@ -24,15 +24,15 @@ pub(crate) struct RequestOrigin {
 impl RequestOrigin {
     /// `None` for a request without a valid host.
     pub(crate) fn of(request: &Parts, served: &HandlerState) -> Option<Self> {
-        // Each proxy of a chain appends a value.
+        // Take a header's first value, since each proxy in a chain appends its own.
         let first = |name| Some(request.headers.get(name)?.to_str().ok()?.split(',').next()?.trim());
         let parse_host = |host: &str| host.parse::<Authority>().ok().filter(|_| !host.contains('@'));
         let direct = match request.headers.get(header::HOST) {
             Some(_) => first(header::HOST).and_then(parse_host),
             None => request.uri.authority().cloned(),
         };
-        // Caches store responses by the `Host` header, so no other header may select foreign content under the origin
-        // of a root.
+        // Ignore `X-Forwarded-Host` if `Host` is a site or a CID subdomain. Caches store responses by `Host`, so no
+        // other header may select different content under that origin.
         let is_of_root = |host: &Authority| {
             let hosts = served.hosts();
             hosts.site(host.host()).is_some() || hosts.find(host.host()).is_some_and(|host| host != HostTarget::Domain)
@@ -48,12 +48,12 @@ impl RequestOrigin {
         Some(Self { authority, has_tls })
     }
 
-    /// What the origin's host stands for. To a browser, `localhost` is a domain with subdomains, as in Kubo, so that
-    /// stored pages never share its origin. Other clients may neither follow redirects nor resolve such subdomains.
+    /// Returns what the origin's host name selects. For browsers, `localhost` is a subdomain gateway, as in Kubo, so
+    /// that stored pages never share its origin. Other clients might not follow redirects or resolve such subdomains.
     pub(crate) fn meaning<'a>(&'a self, hosts: &'a VirtualHosts, headers: &HeaderMap) -> Option<HostTarget<'a>> {
         let name = self.authority.host();
         hosts.find(name).or_else(|| {
-            // A script can change the user agent, but not the other header.
+            // Check `Sec-Fetch-Dest` too: a script can change the user agent, but not that header.
             let is_browser = headers.contains_key("sec-fetch-dest")
                 || headers.get(header::USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"Mozilla/"));
             (is_browser && name.trim_end_matches('.').eq_ignore_ascii_case("localhost")).then_some(HostTarget::Domain)
@@ -97,7 +97,7 @@ fn label(root: &Cid) -> Result<String, GatewayError> {
     };
     let mut labels = [Base::Base32Lower, Base::Base36Lower].into_iter().map(|base| multibase::encode(base, &bytes));
     labels.find(|label| label.len() <= LABEL_BYTES_MAX).ok_or_else(|| {
-        // Conformance tests look for the first words.
+        // The gateway conformance tests match on the first words of this message.
         let text = format!(
             "CID incompatible with DNS label length limit of {LABEL_BYTES_MAX}; ask for /ipfs/{root} at a host without subdomains"
         );
@@ -107,7 +107,7 @@ fn label(root: &Cid) -> Result<String, GatewayError> {
 
 /// The redirect from `/ipfs/?uri=ipfs://…`, where browsers send such addresses; `None` for other requests.
 pub(crate) fn redirect_from_uri(uri: &Uri) -> Option<Result<Response, GatewayError>> {
-    // Below a root, the parameter belongs to the stored page.
+    // On any other path, the `uri` parameter is meant for the stored page, so leave it alone.
     if !matches!(uri.path().trim_end_matches('/'), "" | "/ipfs" | "/ipns") {
         return None;
     }
@@ -130,5 +130,5 @@ pub(crate) fn redirect(status: StatusCode, location: &str) -> Response {
 pub(crate) const FORWARDED_HOST: HeaderName = HeaderName::from_static("x-forwarded-host");
 const FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
 
-/// Browsers take a backslash for a slash.
+/// The characters to percent-encode in a redirect's `Location`. Browsers read a backslash as a slash.
 const OUTSIDE_ADDRESSES: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'\\');

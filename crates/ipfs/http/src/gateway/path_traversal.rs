@@ -17,7 +17,8 @@ use crate::gateway::public_blocks::GatewayBlockAccess;
 /// The traversal from a root to the end of a path.
 #[derive(Clone, Debug)]
 pub(crate) struct PathTraversal {
-    /// The root, and for each name the block that it leads to or into. The last one is the end.
+    /// The root CID, followed by the block that each path segment leads to or into. The last one is the end of the
+    /// path.
     pub(crate) roots: Vec<Cid>,
     /// The blocks before the end, in order. Empty unless the proof is [`PathProofMode::Kept`].
     pub(crate) blocks: Vec<(Cid, Block)>,
@@ -34,9 +35,9 @@ pub(crate) struct PathTraversal {
 /// Whether the blocks along the path are kept as a proof.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PathProofMode {
-    /// The response contains them, so each is read.
+    /// The response includes the blocks, so each one is read.
     Kept,
-    /// Cached directories aren't read again.
+    /// The blocks aren't kept, so cached directories aren't read again.
     Dropped,
 }
 
@@ -58,7 +59,7 @@ pub(crate) async fn follow(
     follow_in(access, Some(access), path, proof).await
 }
 
-/// As [`follow`], in any blocks. Only a gateway has a `cache` of directories.
+/// Like [`follow`], but with any block access. Only a gateway has a `cache` of directories.
 pub(crate) async fn follow_in(
     access: &impl BlockAccess,
     cache: Option<&GatewayBlockAccess>,
@@ -173,8 +174,8 @@ impl PathTraversal {
         Ok(index)
     }
 
-    /// The link that the first names lead to, and the number of names left; `None` if all names lead to a value inside
-    /// the block.
+    /// Follows the path segments `names` inside the current block. Returns the link that they reach and the number of
+    /// segments left; `None` if the path ends at a value inside the block.
     async fn step_into(
         &mut self,
         access: &impl BlockAccess,
@@ -207,7 +208,7 @@ impl PathTraversal {
         }
     }
 
-    /// Notes names that lead to values inside of the last block.
+    /// Records `names` path segments that lead to values inside the last block.
     fn stay(&mut self, names: usize) -> Result<(), GatewayError> {
         if self.roots.len() + names > ROOTS_MAX {
             return Err(GatewayError::new(StatusCode::BAD_REQUEST, "the path has too many segments"));
@@ -224,7 +225,7 @@ impl PathTraversal {
         Ok(())
     }
 
-    /// Cached blocks count too, so that no response depends on the cache.
+    /// Counts a block against the traversal limits. Cached blocks count too, so that no response depends on the cache.
     fn count(&mut self, block_bytes: usize) -> Result<(), GatewayError> {
         self.passed_blocks += 1;
         self.passed_bytes += block_bytes;
@@ -235,9 +236,9 @@ impl PathTraversal {
     }
 }
 
-/// Where names lead within a block.
+/// Where a path leads within one block.
 enum PathTargetInBlock {
-    /// A link, and the number of names left.
+    /// A link, and the number of path segments that remain after it.
     Link(Cid, usize),
     /// See [`PathTraversal::value`].
     Value(Option<Bytes>),

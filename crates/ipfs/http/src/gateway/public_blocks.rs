@@ -21,7 +21,7 @@ pub(crate) struct GatewayBlockAccess {
     blocks: FilteredReadAccess,
     served: Arc<HandlerState>,
     visibility: BlockVisibility,
-    /// The IPNS name or domain of the request, and the number of path segments in its value.
+    /// The IPNS name or domain of the request, and the number of segments in the path that it resolves to.
     name: Option<(Arc<str>, usize)>,
 }
 
@@ -39,7 +39,8 @@ pub(crate) struct DeniedBlock {
 }
 
 impl GatewayBlockAccess {
-    /// Fails for a hidden root, before any response can depend on the root.
+    /// Creates the block access for a request below `root`. Fails if the root is hidden from the client, so that no
+    /// response can reveal anything about it.
     pub(crate) async fn below(
         root: &Cid,
         served: &Arc<HandlerState>,
@@ -50,7 +51,8 @@ impl GatewayBlockAccess {
         Ok(Self { blocks, served: Arc::clone(served), visibility, name: None })
     }
 
-    /// Also applies the rules for a name, whose value ends `depth` path segments below the root.
+    /// Also applies the denylist rules for the IPNS name or domain `name`, which resolves to a path `depth` segments
+    /// below the root.
     pub(crate) fn named(self, name: &str, depth: usize) -> Self {
         Self { name: Some((name.into(), depth)), ..self }
     }
@@ -66,7 +68,8 @@ impl GatewayBlockAccess {
         length(&self.blocks, name).await
     }
 
-    /// Whether a block that has a [length](Self::length) is lost. For a response that doesn't read the block.
+    /// Whether a block is lost although the catalog has its [length](Self::length). For responses that don't read the
+    /// block, and so wouldn't notice.
     pub(crate) async fn is_lost(&self, name: Multihash) -> Result<bool, BlockAccessError> {
         Ok(self.blocks.node.has_lost_blocks() && self.has_blocks(&[name]).await?.contains(&false))
     }
@@ -95,21 +98,22 @@ impl GatewayBlockAccess {
         node.current_leader().is_none().then(|| FilteredReadAccess::unfiltered(node.clone(), Consistency::Local))
     }
 
-    /// Why the content at a path isn't served, if so.
+    /// Returns the denylist match for the content at a path; `None` if the content may be served.
     pub(crate) fn denial_of(&self, root: &Cid, names: &[Bytes]) -> Option<DenylistMatch> {
         let denied = self.served.denylist.current();
         let by_name = || self.name.as_ref().and_then(|(name, depth)| denied.of_name(name, names.get(*depth..)?));
         denied.of_path(root, names).or_else(by_name)
     }
 
-    /// Why the bytes inside an identity CID aren't served, if so. No block is read for it, so the usual check doesn't
-    /// apply.
+    /// Returns the denylist match for an identity CID, if any. No block is read for such a CID, so the check on block
+    /// reads doesn't apply.
     pub(crate) fn denial_of_inline(&self, cid: &Cid) -> Option<DenylistMatch> {
         if cid.multihash().is_some() { None } else { self.served.denylist.current().of_path(cid, &[]) }
     }
 
     async fn check(&self, names: &[Multihash]) -> Result<(), BlockAccessError> {
-        // A shared block may link to hidden ones: under a direct pin, or when it is read with another codec.
+        // Check every block, not only the root: a shared block may link to hidden ones if it is under a direct pin, or
+        // is read with another codec.
         for name in names {
             require(self.visibility.includes(&self.served, *name).await)?;
         }

@@ -1,6 +1,6 @@
 //! The query parameters of a request.
 
-/// Names and values, decoded. Of repeated names the first counts.
+/// The decoded query parameters. If a parameter is repeated, the first value is used.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct GatewayQuery(Vec<(String, String)>);
 
@@ -13,7 +13,7 @@ impl GatewayQuery {
         self.0.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
     }
 
-    /// The value, unless it is empty.
+    /// Returns the value of the parameter `name`, unless it is absent or empty.
     pub(crate) fn filled(&self, name: &str) -> Option<&str> {
         self.get(name).filter(|value| !value.is_empty())
     }

@@ -13,7 +13,8 @@ use crate::gateway::headers::ResponseHeaders;
 /// Of several ranges, the first one within the content is sent. Other units and malformed ranges are ignored.
 pub(crate) fn announce(request: &HeaderMap, response: &mut ResponseHeaders, bytes: u64) -> (StatusCode, Range<u64>) {
     let text = request.get(header::RANGE).and_then(|value| value.to_str().ok());
-    // Some clients send a range with every request, and can't know that a file is empty.
+    // Ignore the range for an empty file: some clients send a range with every request, and can't know that the file is
+    // empty.
     let text = text.filter(|_| bytes > 0 && allows_range(request, response));
     let (status, range) = match text.and_then(|text| ranges(text, bytes)).map(|ranges| ranges.into_iter().next()) {
         None => (StatusCode::OK, 0..bytes),

@@ -50,7 +50,8 @@ async fn find(
     }
     let found = swarm.record(name).await;
     if visibility == BlockVisibility::Shared {
-        // A record reveals a CID, and the real error would reveal which names belong to the cluster.
+        // Return the same 404 for a failed lookup and for unshared content: a record reveals a CID, and the real error
+        // would reveal which IPNS names belong to the cluster.
         let hidden = || GatewayError::new(StatusCode::NOT_FOUND, "no public record of this name");
         let path: ContentPath =
             found.as_ref().ok().and_then(|(value, _)| value.path.parse().ok()).ok_or_else(hidden)?;

@@ -21,7 +21,7 @@ pub(crate) fn redirects_problems(file: &[u8]) -> Vec<String> {
         let advice = if is_rule(text) {
             RedirectRule::read(line, text).and_then(|rule| rule.fill(&[])).err()
         } else {
-            // The gateway takes all of this for one comment.
+            // Warn about rules after a bare CR: the gateway reads the whole line as one comment.
             text.split('\r').any(|part| is_rule(part.trim())).then_some(LINE_ENDS)
         };
         problems.extend(advice.map(|advice| InvalidRedirectRule { line, advice }.to_string()));
@@ -56,7 +56,7 @@ pub(crate) struct InvalidRedirectRule {
 struct RedirectRule<'a> {
     line: usize,
     from: Vec<PatternSegment<'a>>,
-    /// The text between the last slash and an asterisk at the end.
+    /// If the source pattern ends in `*`: the text between its last slash and the `*`.
     splat: Option<Vec<u8>>,
     to: &'a str,
     status: StatusCode,
@@ -76,8 +76,8 @@ impl<'a> RedirectRules<'a> {
         rules.collect::<Result<_, _>>().map(Self)
     }
 
-    /// The line and destination of each rule that leads to a path of the site, has no placeholder there, and can fail:
-    /// it serves that path, or it redirects to a path that it matches itself.
+    /// Returns the line number and destination of each rule whose destination should be checked: a path in the site
+    /// without placeholders, which the rule either serves, or redirects to while also matching it.
     pub(crate) fn fixed_destinations(&self) -> Vec<(usize, RedirectTarget)> {
         let is_fixed = |rule: &&RedirectRule<'_>| rule.to.starts_with('/') && !rule.to.contains(':');
         let can_fail = |rule: &&RedirectRule<'_>| !rule.status.is_redirection() || rule.matches_its_destination();
@@ -145,7 +145,7 @@ impl<'a> RedirectRule<'a> {
     }
 
     fn matches_its_destination(&self) -> bool {
-        // Any root will do to normalise the path.
+        // Normalise the path by parsing it below a dummy root CID.
         let path = format!("ipfs://bafkqaaa{}", self.to).parse::<ContentPath>();
         !self.to.starts_with("//") && path.is_ok_and(|path| self.values(&path.names).is_some())
     }
@@ -196,7 +196,7 @@ impl<'a> RedirectRule<'a> {
         }
         to += rest;
         if to.starts_with("//") && !self.to.starts_with("//") {
-            // The client's path must not choose another host.
+            // Collapse the leading slashes, so that the client's path can't redirect to another host.
             to = format!("/{}", to.trim_start_matches('/'));
         }
         Ok(RedirectTarget { to, status: self.status })

@@ -30,9 +30,9 @@ pub(crate) struct GatewayRequest {
 pub(crate) enum PathRoot {
     /// `/ipfs/CID`.
     Cid,
-    /// The host.
+    /// The host name selects the root.
     Host,
-    /// `/ipns/NAME`, whose value has the first `depth` names of the path.
+    /// `/ipns/NAME`. The first `depth` segments of the content path come from the name's value.
     Name { raw_path: String, depth: usize },
 }
 
@@ -50,14 +50,15 @@ impl GatewayRequest {
         Self::new(request, PathRoot::Cid, &raw_path.clone(), raw_path)
     }
 
-    /// A request to a host that stands for `root`.
+    /// Parses a request to a host name that maps to `root`.
     pub(crate) fn below(root: &Cid, request: Parts) -> Result<Self, GatewayError> {
-        // In `Location`, two leading slashes would name another host. Browsers take a backslash for a slash.
+        // Keep only one leading slash: in a `Location` header, two would point to another host, and browsers read a
+        // backslash as a slash.
         let raw_path = format!("/{}", request.uri.path().trim_start_matches('/').replace('\\', "%5C"));
         Self::new(request, PathRoot::Host, &format!("/ipfs/{root}{raw_path}"), raw_path)
     }
 
-    /// A request below `start`, which is `/ipns/NAME` with this value.
+    /// Parses a request whose path begins with `start`, an `/ipns/NAME` that resolves to `value`.
     pub(crate) fn named(start: &str, value: &ContentPath, request: Parts) -> Result<Self, GatewayError> {
         let raw_path = request.uri.path().to_owned();
         let ContentPath { root, names } = value;
@@ -69,7 +70,7 @@ impl GatewayRequest {
         Ok(gateway_request)
     }
 
-    /// A request to a host that stands for a path below a root.
+    /// Parses a request to a host name that maps to `value`, a path below a root.
     pub(crate) fn below_path(value: &ContentPath, request: Parts) -> Result<Self, GatewayError> {
         let mut gateway_request = Self::below(&value.root, request)?;
         gateway_request.start = PathRoot::Name { raw_path: String::new(), depth: value.names.len() };
@@ -100,7 +101,8 @@ impl GatewayRequest {
             && gateway_request.path.names.is_empty()
             && !gateway_request.is_directory()
         {
-            // Browsers would give a service worker from `/ipfs/CID` control over all content under `/ipfs/`.
+            // Refuse, because browsers would give a service worker from `/ipfs/CID` control over all content under
+            // `/ipfs/`.
             return Err(GatewayError::new(
                 StatusCode::BAD_REQUEST,
                 "a service worker needs a path below a content root",
@@ -109,7 +111,7 @@ impl GatewayRequest {
         Ok(gateway_request)
     }
 
-    /// The names that the client wrote.
+    /// The path segments that the client sent, without those from an IPNS name's value.
     pub(crate) fn requested_names(&self) -> &[Bytes] {
         match self.start {
             PathRoot::Name { depth, .. } => self.path.names.get(depth..).unwrap_or_default(),

@@ -45,7 +45,7 @@ impl ResolvedName {
 
 /// Refuses a denied name, or a denied percent-encoded path below it, before the name is resolved.
 pub(crate) fn check_denylist(served: &HandlerState, name: &str, path: &str) -> Result<(), GatewayError> {
-    // Any root will do to normalise the path.
+    // Normalise the path by parsing it below a dummy root CID.
     let names = format!("ipfs://bafkqaaa{path}").parse::<ContentPath>().map(|path| path.names).unwrap_or_default();
     served.denylist.current().of_name(name, &names).map_or(Ok(()), |denial| Err(GatewayError::denied(&denial)))
 }
@@ -53,7 +53,8 @@ pub(crate) fn check_denylist(served: &HandlerState, name: &str, path: &str) -> R
 /// The request's host, if only a DNSLink record can resolve it. `None` for the gateway's own paths.
 pub(crate) fn linked_domain<'a>(origin: &'a RequestOrigin, request: &Parts) -> Option<&'a str> {
     let Parts { uri, headers, .. } = request;
-    // Caches store responses by `Host`, so no other header may select a foreign site under that name.
+    // Require the domain to match `Host`. Caches store responses by `Host`, so no other header may select a different
+    // site.
     let direct = match headers.get(header::HOST) {
         Some(host) => Authority::try_from(host.as_bytes()).ok()?,
         None => uri.authority()?.clone(),

@@ -34,7 +34,8 @@ pub(crate) async fn root(node: &Node, name: &Label) -> Result<Cid, GatewayError>
     })
 }
 
-/// Lets only the `ETag` decide whether a client has the content. After a rollback, the new file is the older one.
+/// Removes `If-Modified-Since`, so that only the `ETag` decides whether the client's copy is current. After a rollback,
+/// the current file has the older date.
 pub(crate) fn ignore_dates(request: &mut HeaderMap) {
     request.remove(header::IF_MODIFIED_SINCE);
 }

@@ -14,7 +14,8 @@ where
 {
     Body::from_stream(pieces.or_else(async |error| {
         tracing::debug!(error = &error as &dyn std::error::Error, "http_answer_cut_off");
-        // hyper flushes its buffer only when the body is pending, and drops the buffer at an error.
+        // Yield once, so that the earlier bytes are sent: hyper flushes its buffer only when the body is pending, and
+        // drops the buffer at an error.
         yield_now().await;
         Err(error)
     }))

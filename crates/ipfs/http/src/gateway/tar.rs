@@ -38,7 +38,7 @@ pub(crate) async fn tar(
         return Err(GatewayError::new(StatusCode::NOT_ACCEPTABLE, text));
     }
     let root = OpenedRoot::read(PrefetchedEntryAccess::new(access.clone()), end.clone()).await?;
-    // Weak, since entries without a stored time get the present one.
+    // The `ETag` is weak, because entries without a stored modification time get the current time.
     let mut headers = ResponseHeaders::begin(gateway_request, traversal, &format!("W/\"{end}.x-tar\""));
     if let Some(status) = unmet(&gateway_request.headers, &headers) {
         return Ok(headers.unmet(status));
@@ -62,7 +62,7 @@ pub(crate) async fn tar(
     })
 }
 
-/// An entry that no archive of the gateway may hold.
+/// Why the gateway refuses to add an entry to an archive.
 #[derive(Debug, Error)]
 enum ExcludedEntry {
     #[error("the archive would contain an entry that isn't served here")]
@@ -79,7 +79,7 @@ fn check(
     let path = gateway_request.path.clone();
     let mut entries = 0;
     move |names, cid| {
-        // A malicious DAG of 100 blocks can have 2^50 paths.
+        // Limit the number of entries: a malicious DAG of 100 blocks can have 2^50 paths.
         entries += 1;
         let names = [path.names.as_slice(), names].concat();
         let denied = access.denial_of(&path.root, &names).or_else(|| access.denial_of_inline(cid));
@@ -105,7 +105,7 @@ impl From<ArchiveError> for GatewayError {
     }
 }
 
-/// The bytes of an archive that are written before the status is sent.
+/// How many bytes of an archive are buffered before the status is sent, so that early errors get an error status.
 const HELD_BYTES: usize = 64 << 10;
 
 const ENTRIES_MAX: usize = 4 << 20;

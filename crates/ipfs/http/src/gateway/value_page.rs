@@ -39,7 +39,7 @@ pub(crate) async fn value_page(
         return Ok(add_slash(gateway_request));
     }
     let mut headers = page_headers(gateway_request, traversal, "DagIndex");
-    // A cache that ignores `Vary` would give the page to programs that ask for the block.
+    // Don't mark the page as cacheable: a cache that ignores `Vary` would give it to clients that ask for the block.
     headers.remove(&header::CACHE_CONTROL);
     if let Some(status) = unmet(&gateway_request.headers, &headers) {
         return Ok(headers.unmet(status));

@@ -65,7 +65,8 @@ impl MetricsPage {
         self.optional_gauge("blockraft_bucket_lacking_bytes", help, status.lacking_bytes);
     }
 
-    /// `blockraft_gets_total` counts all reads.
+    /// Writes the counters of bucket traffic. The read counters cover only cold reads; `blockraft_gets_total` counts
+    /// all reads.
     fn bucket_traffic(&mut self, traffic: &BucketTraffic) {
         const REQUESTS: &str = "blockraft_bucket_requests_total";
         let help = "Blocks read from a pack because the node had no local copy.";

@@ -58,7 +58,8 @@ pub(crate) fn page(release: &str, status: &Status, measured: &NodeMeasurements) 
     let leader_known = u8::from(status.leader().is_some());
     page.gauge("blockraft_leader_known", "1 if the node knows the current leader, otherwise 0.", leader_known);
     let applied = status.last_applied().index;
-    // The state of consensus can be a few ticks older than the catalog, and what is applied is committed.
+    // The Raft status can be a few ticks older than the catalog. Applied entries are committed, so report at least the
+    // applied index.
     let committed = status.commit_index().max(applied);
     page.gauge("blockraft_commit_index", "Index of the last log entry known to be committed.", committed.0);
     page.gauge("blockraft_applied_index", "Index of the last applied log entry.", applied.0);
@@ -244,7 +245,7 @@ impl MetricsPage {
             let mut seconds = 0.0;
             for (step, times_in_step) in times.times.counts.iter().enumerate() {
                 seen = seen.saturating_add(*times_in_step);
-                // A step ends at the square root of 2 times its start; the middle is the best guess.
+                // Estimate the sum from the geometric middle of each histogram step, whose end is √2 times its start.
                 seconds += *times_in_step as f64 * end_of(step) / 2_f64.powf(0.25);
                 if BUCKETS.contains(&step) && step % 2 == 1 {
                     self.sample(&bucket, &[("stage", &times.stage), ("le", &end_of(step))], seen);
@@ -261,12 +262,13 @@ const ROLES: [Role; 5] = [Role::Learner, Role::Follower, Role::PreCandidate, Rol
 
 const STORES: [StoreStatus; 4] = [StoreStatus::Working, StoreStatus::Full, StoreStatus::Stalled, StoreStatus::Poisoned];
 
-/// The longest time that a step of a histogram counts, in seconds.
+/// Returns the upper limit of a histogram step, in seconds.
 fn end_of(step: usize) -> f64 {
     2_f64.powf((step + 1) as f64 / 2.0) / 1e6
 }
 
-/// The steps of a histogram between 64 microseconds and 67 seconds. Longer times are in the last bucket.
+/// The histogram steps from which the Prometheus buckets are taken: 64 microseconds to 67 seconds. Longer times are
+/// only in the `+Inf` bucket.
 const BUCKETS: std::ops::RangeInclusive<usize> = 11..=51;
 
 const _: () = assert!(*BUCKETS.end() < Histogram::STEPS);

@@ -2,7 +2,7 @@
 
 use std::fmt::{Display, Write};
 
-/// The text so far.
+/// The text of a metrics page that is being written.
 pub(super) struct MetricsPage(pub(super) String);
 
 /// The type of a metric.
@@ -19,7 +19,7 @@ impl MetricsPage {
         self.sample(name, &[], value);
     }
 
-    /// A gauge that has no sample without a value.
+    /// Writes a gauge's description, and its sample only if `value` is `Some`.
     pub(super) fn optional_gauge(&mut self, name: &str, help: &str, value: Option<u64>) {
         self.family(name, MetricKind::Gauge, help);
         if let Some(value) = value {

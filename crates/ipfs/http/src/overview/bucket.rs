@@ -52,7 +52,7 @@ fn problems(status: &BucketStatus) -> Vec<BucketProblem> {
         };
         problems.push((what, "Restore the objects, or add their blocks again. To list them, run: blockraft scrub"));
     }
-    // From here on, puts slow down.
+    // Warn above three quarters of the local size limit, where puts begin to slow down.
     if status.local_bytes.zip(status.local_bytes_max).is_some_and(|(bytes, bound)| bytes > bound / 4 * 3) {
         let advice = match status.phase {
             BucketPhase::Detaching => {
@@ -69,6 +69,6 @@ fn problems(status: &BucketStatus) -> Vec<BucketProblem> {
     problems
 }
 
-/// The phases of a bucket in use, each with its word.
+/// The phases of a bucket in use, each with its name for the web page.
 pub(crate) const PHASES: [(BucketPhase, &str); 3] =
     [(BucketPhase::Probing, "probing"), (BucketPhase::Attached, "attached"), (BucketPhase::Detaching, "detaching")];

@@ -30,7 +30,8 @@ struct ActivePinPermit {
 }
 
 impl ActivePins {
-    /// Begins the work; `None` if the work is under way, or the pin's owner has used up its share.
+    /// Starts completing a pin in the background. Returns `None` if that is already under way, or the pin's owner has
+    /// used up its share.
     pub(crate) fn begin(
         &self,
         node: &Node,
@@ -52,12 +53,12 @@ impl ActivePins {
         }))
     }
 
-    /// The failure of the bucket that ended the last work on the pin here.
+    /// Returns the bucket failure, if any, that ended this node's last attempt to complete the pin.
     pub(crate) fn obstacle(&self, pin: PinId) -> Option<ReadError> {
         self.stalled.lock().get(&pin).cloned()
     }
 
-    /// Pins without an owner have one share together.
+    /// Takes a slot from the owner's share. All pins without an owner use one common share.
     fn admit(&self, owner: Option<&Owner>) -> Option<SlotPermit> {
         let client =
             owner.cloned().map_or(ClientShareKey::Address(Ipv4Addr::UNSPECIFIED.into()), ClientShareKey::Owner);
@@ -86,7 +87,7 @@ impl Drop for ActivePinPermit {
     }
 }
 
-/// One owner gets 64 of these.
+/// The maximum number of pins that this node works on at once. One owner can use 64 of these slots.
 const PINS_MAX: usize = 85;
 
 #[cfg(test)]

@@ -14,7 +14,7 @@ impl PinCreationTime {
         Self(id.moment(milliseconds))
     }
 
-    /// Reads a time as RFC 3339 writes times.
+    /// Parses an RFC 3339 time.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         // Some clients don't escape the `+` in `+01:00`, and in a query it then decodes to a space.
         let moment = date::parse_rfc3339(&text.replace(' ', "+"))?;

@@ -57,7 +57,8 @@ impl PinEntry {
             pin["name"] = json!(self.pin.ordered_name());
         }
         let mut info = self.info(offer);
-        // `meta` keeps the expiry that was first requested, which later requests may have changed.
+        // Report the current expiry in `info`: `meta` keeps the first requested one, which later requests may have
+        // changed.
         if let Some(expires) = self.pin.expires.and_then(|time| date::rfc3339(i128::from(time) * 1_000_000)) {
             info["expires"] = expires.into();
         }
@@ -71,7 +72,7 @@ impl PinEntry {
         })
     }
 
-    /// Details for people, and for clients of this release.
+    /// Builds the `info` object: details for human readers, and for clients of this release.
     fn info(&self, offer: &FetchCapability) -> Value {
         let (details, missing): (_, &[String]) = match &self.status {
             PinningStatus::Pinned if !self.pin.is_measured => {

@@ -44,7 +44,7 @@ impl<E: Error + Send + Sync + 'static> From<E> for PinningError {
 
 impl IntoResponse for PinningError {
     fn into_response(self) -> Response {
-        // Such as NOT_FOUND, as the specification writes reasons.
+        // Derive the reason from the status, in the specification's style, such as `NOT_FOUND`.
         let status = self.status;
         let reason = status.canonical_reason().unwrap_or("error").to_uppercase().replace([' ', '-'], "_");
         marked(self.kind, self.details, move |details| {

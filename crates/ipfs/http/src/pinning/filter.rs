@@ -14,18 +14,19 @@ use crate::pinning::status::NAMES;
 /// The query of `GET /pins`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct PinListFilter {
-    /// The roots; `None` for all.
+    /// The root CIDs whose pins are listed; `None` for all.
     pub(crate) roots: Option<Vec<Cid>>,
-    /// Name and time.
+    /// The filters on a pin's name and creation time.
     pub(crate) query: PinQuery,
-    /// Names of states.
+    /// The pin statuses to list, such as `pinned`.
     statuses: Vec<String>,
     pub(crate) limit: usize,
     pub(crate) meta: BTreeMap<String, String>,
 }
 
 impl PinListFilter {
-    /// Unknown and contradictory filters are refused: a listing without them could have a client remove the wrong pins.
+    /// Parses the query. Unknown and contradictory filters are refused, because ignoring them could make a client
+    /// remove the wrong pins.
     pub(crate) fn parse(query: &str) -> Result<Self, PinningError> {
         let mut filter = Self {
             roots: None,
@@ -81,7 +82,7 @@ impl PinListFilter {
             }
         }
         if filter.statuses.is_empty() {
-            // The specification's default.
+            // Without a status filter, the specification lists only `pinned` pins.
             filter.statuses.push("pinned".to_owned());
         }
         Ok(filter)

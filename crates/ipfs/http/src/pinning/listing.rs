@@ -56,11 +56,11 @@ pub(crate) async fn list(node: &Node, pins: &PinSet, filter: &PinListFilter) -> 
             }
         }
     } else {
-        // In this order, so that a pin that is completed meanwhile isn't missed.
+        // Search unfinished pins before complete ones, so that a pin that completes in between isn't missed.
         if UNFINISHED.iter().any(|status| filter.wants(status)) {
             newest.search(pins, &UNFINISHED).await?;
         }
-        // A complete pin that holds a lost block has failed.
+        // Search the complete pins for `failed` too: a complete pin with a lost block is reported as failed.
         if filter.wants(PINNED) || (filter.wants(FAILED) && node.has_lost_blocks()) {
             newest.search(pins, &[PINNED]).await?;
         }
@@ -89,8 +89,8 @@ impl NewestPins<'_> {
             let page = pins.search(&query, after, limit, Consistency::Local).await?.value;
             for pin in page.items {
                 if let Some(total) = total.filter(|_| self.ends_before(&pin)) {
-                    // Pins may have been added since they were counted, and clients rely on the count to decide whether
-                    // to request another page.
+                    // Report at least one more pin than was seen: pins may have been added since they were counted, and
+                    // clients rely on the count to decide whether to request another page.
                     self.count = earlier.saturating_add(total).max(self.count + 1);
                     return Ok(());
                 }
@@ -145,5 +145,5 @@ const UNFINISHED: [&str; 3] = ["queued", "pinning", FAILED];
 
 const PAGE: usize = 1_000;
 
-/// Pins that are read beyond the limit, to find the end of the oldest millisecond.
+/// How many pins are read beyond the page limit, to find all pins created in the page's oldest millisecond.
 const SURPLUS: usize = 16;

@@ -8,7 +8,8 @@ use crate::own_addresses::with_peer_id;
 #[derive(Debug)]
 pub(crate) struct FetchCapability {
     pub(crate) fetches: bool,
-    /// The addresses that a client with the blocks should dial. Kubo dials any, so only a node that fetches has some.
+    /// The addresses that a client with the blocks should dial. Kubo dials every listed address, so the list is empty
+    /// unless this node fetches.
     pub(crate) delegates: Vec<String>,
 }
 
@@ -30,5 +31,5 @@ impl FetchCapability {
     }
 }
 
-/// The limit of the specification.
+/// The maximum number of `delegates` addresses that the specification allows.
 const DELEGATES_MAX: usize = 20;

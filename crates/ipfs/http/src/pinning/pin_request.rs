@@ -110,7 +110,7 @@ fn request(origins: Option<Value>, node: &Node, caller: &Caller) -> Result<Fetch
     request.map_err(|error| PinningError::bad_request(format!("`origins`: {error}")))
 }
 
-/// Names the fields that have content and no effect.
+/// Returns a notice that lists the non-empty request fields that have no effect, if there are any.
 fn notice_of(fields: &BTreeMap<String, Value>, fetches: bool) -> Option<String> {
     let filled = fields.iter().filter(|(_, value)| !value.is_null() && !value.as_array().is_some_and(Vec::is_empty));
     let names: Vec<&str> = filled.map(|(name, _)| name.as_str()).collect();
@@ -122,7 +122,7 @@ fn notice_of(fields: &BTreeMap<String, Value>, fetches: bool) -> Option<String> 
     (!names.is_empty()).then(|| format!("{}: {reason}", names.join(", ")))
 }
 
-/// Names the first origins that exceed the limit of a fetch.
+/// Returns a notice that lists the first origins beyond a fetch's limit, if there are any.
 fn notice_of_surplus(request: &FetchRequest) -> Option<String> {
     let surplus = request.surplus_origins();
     let named: Vec<&str> = surplus.iter().take(NAMED_ORIGINS_MAX).map(String::as_str).collect();

@@ -38,7 +38,8 @@ pub(super) async fn list(
         }
     }
     let pins = caller.pins(&served.node);
-    // The catalog can't search for a part of a CID, so many pins are read, and fewer if they would overfill the page.
+    // The catalog can't search for a part of a CID, so scan many pins and filter them here. Retry with fewer if the
+    // matches overfill the page.
     let mut limit = if cid_part.is_empty() { PAGE } else { SCANNED_MAX };
     let page = loop {
         let page = pins.rows(&search, limit).await?;
@@ -66,7 +67,7 @@ pub(super) async fn list(
     Ok(([(header::CACHE_CONTROL, "no-store")], answer(StatusCode::OK, &body)).into_response())
 }
 
-/// Removes the pin of one row.
+/// Removes a pin that the web page lists.
 pub(super) async fn remove(
     State(served): State<Arc<HandlerState>>,
     Path(id): Path<String>,
@@ -91,7 +92,8 @@ pub(super) async fn remove(
     record.about(|| [pin.cid.to_string(), pin.ordered_name().to_owned()]);
     record.affects(&pin.owner);
     pins.cancel(id).await?;
-    // The pin of an interrupted deploy has such a name too, but isn't a version.
+    // Refuse only if the pin survived the cancellation: the pin of an interrupted deploy also has the name of a
+    // reference's version, but can be removed.
     if let Some(reference) = pin.name.kept_reference()
         && pins.get(id, Consistency::Linearizable).await?.is_some()
     {
@@ -102,7 +104,7 @@ pub(super) async fn remove(
 }
 
 fn to_json(pin: &PinRow) -> Value {
-    // A pin without an id has neither name nor owner.
+    // A pin without an id has neither name nor owner, so its type and CID identify it.
     let id = pin.id.clone().unwrap_or_else(|| format!("{}-{}", word(pin.extent), pin.cid));
     json!({
         "id": id, "cid": pin.cid.to_string(), "type": word(pin.extent), "name": pin.name, "owner": pin.owner,

@@ -42,7 +42,7 @@ pub(crate) enum PinningStatus {
     FetchFailed {
         /// The reason, and the peers that were asked.
         reason: String,
-        /// Empty if blocks have come since.
+        /// The CIDs of missing blocks; empty if the blocks have arrived since the fetch ended.
         missing: Vec<String>,
     },
     /// The DAG can't be pinned, whatever is uploaded: it is malformed, or exceeds a limit or the owner's quota.
@@ -53,9 +53,9 @@ pub(crate) enum PinningStatus {
 }
 
 impl PinningStatus {
-    /// Reads the status of a pin. A complete pin costs nothing while no block is lost.
+    /// Reads the status of a pin. For a complete pin, this needs no further read unless some block is lost.
     ///
-    /// The replica is at least as new as `pin`. `now` is in milliseconds since 1970.
+    /// The replica must be at least as up to date as `pin`. `now` is in milliseconds since 1970.
     pub(crate) async fn of(node: &Node, id: PinId, pin: &PinInfo, now: u64) -> Result<Self, ReadError> {
         if pin.is_complete {
             let lost = node.lost_blocks_of_pin(id, MISSING_MAX).await?;
@@ -70,7 +70,7 @@ impl PinningStatus {
             PinState::Pinning => (false, Vec::new()),
             PinState::OverQuota => return Ok(Self::Unfit { reason: node.pin_set().quota_refusal(id).await? }),
             PinState::Lacks(lacking) => (false, lacking),
-            // The response describes `pin`, which was read before any later change.
+            // The pin has changed since `pin` was read. The response describes `pin`, so report it as still pinning.
             _ => return Ok(Self::Pinning),
         };
         let missing: Vec<String> = lacking.iter().map(|dag_node| cid_of(dag_node).to_string()).collect();
@@ -80,7 +80,8 @@ impl PinningStatus {
                 Self::Fetching { is_queued, missing, awaited: awaited(&fetch, &lacking) }
             }
             Some(fetch) => Self::FetchFailed { reason: fetch.details().unwrap_or_default(), missing },
-            // The fetch is recorded after the pin, and clients take `failed` as final.
+            // Report a new pin as queued, not failed: its fetch is recorded only after the pin, and clients treat
+            // `failed` as final.
             None if !missing.is_empty() && node.fetches() && is_new() => {
                 Self::Fetching { is_queued: true, missing, awaited: None }
             }
@@ -116,12 +117,12 @@ impl PinningStatus {
     }
 }
 
-/// All names of states.
+/// The names of all pin statuses in the API.
 pub(crate) const NAMES: [&str; 4] = ["queued", "pinning", "pinned", "failed"];
 
 /// The maximum number of missing blocks that a response lists.
 pub(crate) const MISSING_MAX: usize = 100;
 
-/// How long a new pin request may exist without its fetch. The clock of the node that received it may be ahead or
-/// behind.
+/// How long a new pin without a fetch record is reported as queued. Applies in both directions, since the clock of the
+/// node that received the request may be ahead or behind.
 const NEW_MILLISECONDS: u64 = 10_000;

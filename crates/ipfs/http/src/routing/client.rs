@@ -7,12 +7,12 @@ use axum::http::request::Parts;
 use crate::caller::{Caller, is_forwarded, is_loopback};
 use crate::connections::admission::is_local;
 
-/// A client.
+/// The properties of a routing client that decide which addresses it may learn.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RoutingClient {
     /// Whether the client is on this machine.
     pub(crate) is_near: bool,
-    /// Whether the client has more permissions than a reader of a public gateway.
+    /// Whether the client has more permissions than an anonymous reader of a public gateway.
     pub(crate) is_trusted: bool,
 }
 
@@ -36,7 +36,7 @@ impl RoutingClient {
 
 const fn is_private(address: IpAddr) -> bool {
     match address {
-        // The last range is for carrier-grade NAT.
+        // The last IPv4 range below is for carrier-grade NAT.
         IpAddr::V4(address) => {
             address.is_private() || address.is_link_local() || matches!(address.octets(), [100, 64..=127, ..])
         }

@@ -1,6 +1,7 @@
-//! The filters of a request for providers.
+//! The address and protocol filters of a delegated routing request.
 
-/// Whether the query lets an address with these parts pass, for this transfer protocol.
+/// Whether the filters in `query` accept a multiaddress with the protocol names `parts`, and the transfer protocol
+/// `protocol`.
 pub(crate) fn passes(query: &str, parts: &[&str], protocol: &str) -> bool {
     form_urlencoded::parse(query.as_bytes()).all(|(name, filter)| match &*name {
         "filter-addrs" => takes(&filter, parts),

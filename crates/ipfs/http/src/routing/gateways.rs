@@ -22,7 +22,7 @@ pub(crate) struct MemberGateway {
     pub(crate) is_open: bool,
 }
 
-/// The stored form. The host may be an unspecified address.
+/// A member's gateway as stored in its reference. The host may be an unspecified address, such as `0.0.0.0`.
 #[derive(Debug, Serialize, Deserialize)]
 struct GatewayRecord {
     #[serde(with = "StoredUrl")]
@@ -61,7 +61,7 @@ pub(crate) async fn others(served: &HandlerState) -> Vec<MemberGateway> {
         let Some(GatewayRecord { mut url, is_open }) = record.filter(|_| peer_id != own) else { continue };
         let member = membership.addresses.get(&node).and_then(|address| address.parse::<Authority>().ok());
         let member = member.map(|member| GatewayUrl::of(&member, url.has_tls));
-        // Members without addresses share a process.
+        // A member without an address runs in the same process, and therefore on this machine.
         let is_on_this_machine = member.as_ref().is_none_or(GatewayUrl::is_loopback);
         if url.address().is_some_and(|address| address.is_unspecified()) {
             let Some(member) = member else { continue };
@@ -74,8 +74,8 @@ pub(crate) async fn others(served: &HandlerState) -> Vec<MemberGateway> {
     gateways
 }
 
-/// Keeps this node's record up to date. Nothing is written while the record is right, or while the node is the only
-/// member.
+/// Keeps this node's gateway record up to date. Nothing is written while the record is correct, or while the node is
+/// the only member.
 pub(crate) async fn announce(served: &HandlerState) -> Infallible {
     let node = &served.node;
     let config = &served.config;
@@ -88,7 +88,7 @@ pub(crate) async fn announce(served: &HandlerState) -> Infallible {
         // Both waits fail only on a node that has stopped.
         let _stopped = memberships.wait_for(|in_force| in_force.membership.members().count() > 1).await.is_err();
         let _stopped = roles.wait_for(|role| role.leader.is_some()).await.is_err();
-        // If the replica is behind, the change is refused, or a later check finds the difference.
+        // A local read is enough: if it is stale, the change is refused, or a later check finds the difference.
         if let Ok(known) = node.reference(name.clone(), Consistency::Local).await {
             let expected = known.value.map(|reference| reference.target);
             let change = ReferenceChange { name: name.clone(), expected, target: target.clone() };
@@ -102,11 +102,12 @@ pub(crate) async fn announce(served: &HandlerState) -> Infallible {
     }
 }
 
-/// The peer id differs in a restored cluster, whose nodes have other gateways.
+/// Returns the name of the reference that stores a member's gateway. It includes the peer id, which differs in a
+/// restored cluster, whose nodes have other gateways.
 fn label(peer_id: &str) -> Label {
     Label::new(format!("{}{peer_id}", ReservedReferenceKind::Gateway.prefix()))
         .expect("a peer id is much shorter than a label may be")
 }
 
-/// The pause between two checks of the record.
+/// The pause between two checks of this node's gateway record.
 const POLL_INTERVAL: Duration = Duration::from_secs(3);

@@ -80,11 +80,12 @@ struct AddOperation {
     pin: PinOptions,
 }
 
-/// The data that the response reports.
+/// The results of an `add` that its response reports.
 #[derive(Default)]
 struct AddResult {
     entries: Vec<AddedEntry>,
-    /// By the name of a root. As in Kubo, all lines below a root have the mode and the time of the root's part.
+    /// The mode and modification time of each uploaded root, by its name. As in Kubo, the output lines of all entries
+    /// below a root repeat the root's values.
     stats: HashMap<Bytes, UploadPartMetadata>,
 }
 
@@ -147,7 +148,7 @@ impl AddOperation {
         let mut tree = TreeBuilder::new(sink, self.options.wrap(wrap));
         let recipe = self.options.unixfs_options();
         let mut count = UploadPartCount::default();
-        // A stream without a name is called by its CID.
+        // An uploaded file without a name gets its CID as its name.
         let name_of = |cid: &Cid| clean_path(self.text.text(cid).as_bytes());
         while let Some(part) = next {
             count.admit(&part.path)?;
@@ -231,7 +232,7 @@ fn refusal(error: TreeError) -> RpcError {
     RpcError::bad_request(format!("{error} in the upload"))
 }
 
-/// The maximum white space in a part that represents a directory.
+/// The maximum number of white space bytes in the body of a multipart part that represents a directory.
 const BLANK_BYTES_MAX: usize = 64;
 
 #[cfg(test)]

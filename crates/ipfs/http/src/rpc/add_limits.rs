@@ -5,7 +5,7 @@ use bytes::Bytes;
 
 use crate::rpc::error::RpcError;
 
-/// The parts of an upload so far.
+/// Counts the multipart parts of an upload, to enforce the limits.
 #[derive(Debug, Default)]
 pub(crate) struct UploadPartCount {
     parts: usize,
@@ -26,7 +26,7 @@ impl UploadPartCount {
     }
 }
 
-/// A path within the limits, without empty names and `.`.
+/// Removes empty and `.` segments from a path. Fails if the path exceeds the limits.
 pub(crate) fn clean_path(path: &[u8]) -> Result<Bytes, RpcError> {
     if path.len() > PATH_BYTES_MAX {
         return Err(RpcError::bad_request(format!("a path in an upload may have at most {PATH_BYTES_MAX} bytes")));

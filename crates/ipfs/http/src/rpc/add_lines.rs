@@ -49,7 +49,7 @@ impl AddOutputLine {
 /// Reports the incoming bytes of a file. A client that doesn't read during the upload misses some lines.
 #[derive(Clone)]
 pub(crate) struct AddProgressReporter {
-    /// The last line, and the bytes so far.
+    /// The last progress line, and the number of bytes received so far.
     state: Arc<Mutex<(AddOutputLine, u64)>>,
     output: Arc<RpcOutput>,
 }
@@ -74,10 +74,11 @@ impl AddProgressReporter {
         if line.bytes != Some(bytes) {
             self.output.try_send_line(&AddOutputLine { bytes: (bytes != 0).then_some(bytes), ..line });
         }
-        // Small files never wait, and the connection takes lines only while the command waits.
+        // Yield so that the connection can send the queued lines. It does so only while the command waits, and small
+        // files cause no other wait.
         yield_now().await;
     }
 }
 
-/// Bytes between two lines about progress.
+/// The number of uploaded bytes between two progress lines.
 const PROGRESS_BYTES: u64 = 256 << 10;

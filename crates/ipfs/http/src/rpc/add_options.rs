@@ -64,7 +64,7 @@ fn recipe(query: &RpcQuery, defaults: &AddDefaults, block_bytes_max: usize) -> R
         Some(0) => recipe.profile.links_per_node = built_in.profile.links_per_node,
         Some(links) => recipe.set_file_links(links).map_err(refusal)?,
     }
-    // Kubo's command always sends the limit, also without `inline`.
+    // Read `inline-limit` only with `inline`, because Kubo's command line always sends the limit.
     if query.flag("inline", false)? {
         recipe.set_inline(query.number("inline-limit")?).map_err(refusal)?;
     }
@@ -90,7 +90,7 @@ fn mode(query: &RpcQuery) -> Result<Option<u32>, RpcError> {
     Ok(GoFileMode(mode).posix())
 }
 
-/// Time 0 means no modification time.
+/// Parses the modification time. A time of 0 means none.
 fn modified(query: &RpcQuery) -> Result<Option<UnixFsTime>, RpcError> {
     let text = query.text("mtime").unwrap_or("0");
     let seconds = text

@@ -12,7 +12,7 @@ use crate::rpc::query::RpcQuery;
 
 /// Begins the audit record, and gives the arguments to the request log.
 pub(crate) fn begin(request: &Parts, caller: &Caller, command: &str, query: &RpcQuery) -> RequestRecord {
-    // Other commands of Kubo, such as `config`, have secrets among their arguments.
+    // Record nothing for unsupported commands: some of Kubo's, such as `config`, have secrets among their arguments.
     if !COMMANDS.contains_key(command) {
         return RequestRecord::default();
     }
@@ -36,7 +36,7 @@ pub(crate) fn outcome<T>(result: &Result<T, RpcError>) -> String {
 fn is_audited(command: &str) -> Option<bool> {
     Some(match command {
         "block/rm" | "pin/rm" | "pin/update" | "repo/gc" | "files/chroot" | "files/rm" => true,
-        // These can replace content.
+        // Audited because they can overwrite content in MFS.
         "files/cp" | "files/mv" | "files/write" => true,
         "key/gen" | "key/rename" | "key/rm" | "name/publish" | "swarm/connect" | "swarm/disconnect" => true,
         "add" | "block/put" | "dag/import" | "dag/put" | "pin/add" => false,

@@ -16,7 +16,7 @@ impl BatchFailures {
     pub(crate) fn note<T>(&mut self, argument: &str, result: Result<T, RpcError>) -> Result<Option<T>, RpcError> {
         match result {
             Ok(value) => return Ok(Some(value)),
-            // Clients match on Kubo's messages.
+            // With a single argument, return the error unchanged, because clients match on Kubo's messages.
             Err(failure) if self.arguments == 1 => return Err(failure),
             Err(failure) if failure.message().contains(argument) => self.failures.push(failure),
             Err(failure) => self.failures.push(failure.about(argument)),
@@ -40,5 +40,6 @@ impl BatchFailures {
     }
 }
 
-/// Limits the message, and the time that a command spends on an outage.
+/// The maximum number of failed arguments before a command stops. This limits the error's length, and the time that a
+/// command spends on an outage.
 const FAILURES_MAX: usize = 16;

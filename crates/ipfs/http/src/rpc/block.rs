@@ -42,7 +42,7 @@ pub(crate) async fn put(call: RpcCall) -> Result<Response, RpcError> {
     .await
 }
 
-/// The bytes of a part that becomes one block.
+/// Reads a whole multipart part, as the bytes of one block.
 pub(crate) async fn whole(node: &Node, part: UploadPart) -> Result<bytes::Bytes, RpcError> {
     let bytes_max = node.block_limits().block_bytes_max() as usize;
     part.into_bytes_within(node.memory_budget(), bytes_max).await?.ok_or_else(|| {
@@ -121,7 +121,7 @@ impl BlockCidOptions {
     }
 }
 
-/// A codec among the options.
+/// Parses the codec in the option `name`, or returns `default` if the option isn't set.
 pub(crate) fn codec(query: &RpcQuery, name: &str, default: Codec) -> Result<Codec, RpcError> {
     match query.text(name).filter(|codec| !codec.is_empty()) {
         Some("dag-jose") => Ok(dag_jose::CODEC),
@@ -153,14 +153,15 @@ pub(crate) async fn get(call: RpcCall) -> Result<Response, RpcError> {
 pub(crate) async fn stat(call: RpcCall) -> Result<Response, RpcError> {
     let text = call.cid_text()?;
     let cid = readable_at(&call.access(), call.query.argument()?).await?;
-    // A writer may skip the upload of a block that it finds here, and then link to the block.
+    // Store the empty directory if a writer asks for it: the client may skip uploading a block that it finds here, and
+    // then link to it.
     if call.caller.may(TokenScope::Write) {
         let _is_readable_anyway = empty_directory::store(call.unpinned_upload(), &cid).await;
     }
     Ok(json(&json!({ "Key": text.text(&cid), "Size": size_of(call.node(), &cid).await? })))
 }
 
-/// The length of a block, without its bytes.
+/// Returns the length of a block without reading its bytes.
 pub(crate) async fn size_of(node: &Node, cid: &Cid) -> Result<u64, RpcError> {
     let Some(multihash) = cid.multihash() else { return Ok(bytes_of(node, cid).await?.len() as u64) };
     let row = node.stat(*multihash, blockraft_node::Consistency::default()).await?.value;
@@ -223,8 +224,8 @@ async fn remove(node: &Node, cid: &Cid) -> Result<DeleteOutcome, RpcError> {
     Ok(DeleteOutcome::try_from(node.delete_once(*multihash).await.map_err(not_deleted)?.outcome)?)
 }
 
-/// A node reports that it is waiting for an incomplete pin as overload, which is all that clients of the last release
-/// understand.
+/// Converts the error of a block deletion. A wait for an incomplete pin is reported as overload, the only reason that
+/// clients of the last release understand, so the message mentions both causes.
 fn not_deleted(error: WriteError) -> RpcError {
     match error {
         WriteError::NotProposed { within, reason: NotProposedReason::Overloaded, .. } => RpcError::new(format!(

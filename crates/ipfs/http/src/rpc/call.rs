@@ -39,7 +39,7 @@ pub(crate) struct RpcCall {
     pub(crate) served: Arc<HandlerState>,
     pub(crate) query: RpcQuery,
     pub(crate) caller: Caller,
-    /// For the audit log. Its objects are the arguments.
+    /// The request's audit record, which lists the command's arguments as the affected objects.
     pub(crate) record: RequestRecord,
     pub(crate) deadline: RequestDeadline,
     pub(crate) account: Option<Arc<QuotaAccount>>,
@@ -71,9 +71,9 @@ impl RpcCall {
         }
     }
 
-    /// Takes further arguments from a part called `stdin`, one a line.
+    /// Reads further arguments, one per line, from a multipart part called `stdin`.
     ///
-    /// `ipfs pin add < list` sends the first line in the address, and the others in such a part.
+    /// `ipfs pin add < list` sends the first line in the URL, and the others in such a part.
     pub(crate) async fn with_sent_arguments(mut self) -> Result<Self, RpcError> {
         let Ok(mut upload) = MultipartUpload::of(&self.headers, self.body.clone()) else { return Ok(self) };
         if let Some(part) = upload.next().await?.filter(|part| part.path == "stdin") {
@@ -107,12 +107,13 @@ impl RpcCall {
         FilteredReadAccess { node: self.served.node.clone(), consistency: Consistency::default(), filter }
     }
 
-    /// Stores blocks without a pin, which the caller's quota pays for.
+    /// Returns an upload that stores blocks without a pin, and charges them to the caller's quota.
     pub(crate) fn unpinned_upload(&self) -> blockraft_node::internal::Upload {
         blockraft_node::internal::Upload::new(self.caller.pins(self.node()), self.account.clone(), UploadKind::Unpinned)
     }
 
-    /// The caller's pins and account, for uploads that end with pins if `pins` holds.
+    /// Returns a factory for uploads with the caller's pins and quota account. `pins` says whether the uploads will be
+    /// pinned; if not, the expiry options are refused.
     pub(crate) fn upload_factory(&self, pins: bool) -> Result<UploadFactory, RpcError> {
         if !pins && let Some(name) = expiry::OPTIONS.iter().find(|name| self.query.bytes(name).next().is_some()) {
             return Err(RpcError::bad_request(format!(
@@ -137,7 +138,8 @@ impl RpcCall {
         CidOutputFormat::of(&self.query)
     }
 
-    /// Responds with a stream.
+    /// Runs `command`, and streams its output as the response. Applies the deadline, and records the outcome for the
+    /// audit log.
     pub(crate) fn stream<F, C>(
         &self,
         form: StreamFormat,
@@ -184,7 +186,8 @@ impl RpcCall {
 fn late_failure(request: &Parts) -> MidStreamErrorFormat {
     let headers = &request.headers;
     let asks = headers.get_all(TE).iter().any(|value| value.as_bytes().eq_ignore_ascii_case(b"trailers"));
-    // Firefox and some proxies ask for trailers on their own, and pass no trailer on.
+    // Don't use trailers with browsers or proxies: Firefox and some proxies ask for trailers on their own, and then
+    // don't pass them on.
     let reads = asks && request.version > Version::HTTP_10 && !is_browser(headers) && !is_forwarded(headers);
     if reads { MidStreamErrorFormat::Trailer } else { MidStreamErrorFormat::Break }
 }

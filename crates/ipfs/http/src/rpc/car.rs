@@ -24,7 +24,7 @@ use crate::rpc::uploaded_names::UploadTrackingAccess;
 use crate::token::TokenScope;
 
 pub(crate) async fn import(call: RpcCall) -> Result<Response, RpcError> {
-    // `local-only` announces incomplete DAGs, which can't be pinned.
+    // `local-only` means that the DAGs may be incomplete, so their roots can't be pinned.
     let is_partial = call.query.flag("local-only", false)?;
     let pin_roots = call.query.flag("pin-roots", !is_partial)?;
     if is_partial && pin_roots {
@@ -61,7 +61,7 @@ struct CarImportOptions {
 }
 
 impl CarImportOptions {
-    /// Returns the line with the statistics.
+    /// Imports the uploaded CAR files, and returns the output line with the statistics.
     async fn run(
         &self,
         access: &blockraft_node::internal::Upload,
@@ -129,7 +129,7 @@ pub(crate) async fn export(call: RpcCall) -> Result<Response, RpcError> {
         while let Some(piece) = pieces.next().await {
             match piece {
                 Ok(piece) if gathered.len() + piece.len() < GATHERED_BYTES_MAX => gathered.extend_from_slice(&piece),
-                // The client gets all blocks before a failure too.
+                // Send the buffered bytes first, so that the client gets all blocks that precede a failure.
                 piece => {
                     output.bytes(mem::take(&mut gathered)).await;
                     output.bytes(piece?).await;
@@ -145,5 +145,5 @@ pub(crate) async fn export(call: RpcCall) -> Result<Response, RpcError> {
 /// The maximum number of roots in an import.
 const ROOTS_MAX: usize = 10_000;
 
-/// Small blocks are combined into one write to the socket.
+/// The maximum total size of the small blocks that are combined into one write to the socket.
 const GATHERED_BYTES_MAX: usize = 32 << 10;

@@ -15,7 +15,7 @@ pub(crate) async fn cat(call: RpcCall) -> Result<Response, RpcError> {
     let access = call.access();
     let paths = call.query.some_arguments()?;
     let mut skip = call.query.number("offset")?.unwrap_or(0);
-    // Old clients ask for everything with -1.
+    // Old clients send the length -1 to ask for the whole file.
     let length = if call.query.text("length") == Some("-1") { None } else { call.query.number("length")? };
     let mut parts = Vec::new();
     let mut total = 0;
@@ -32,7 +32,8 @@ pub(crate) async fn cat(call: RpcCall) -> Result<Response, RpcError> {
             Content::Symlink { target } => (target.len() as u64, Some(target)),
         };
         if bytes == 0 && target.is_none() {
-            // A malformed file must fail now, because the announced length may be reached before this file is read.
+            // Validate an empty file now: the response may reach its announced length before this file is read, which
+            // would hide a malformed one.
             download(access.clone(), cid.clone(), 0..0).next().await.transpose()?;
         }
         let start = skip.min(bytes);

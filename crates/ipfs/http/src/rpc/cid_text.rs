@@ -19,7 +19,7 @@ impl CidOutputFormat {
     pub(crate) fn of(query: &RpcQuery) -> Result<Self, RpcError> {
         let named = |name| base_named(name).ok_or_else(|| RpcError::bad_request(format!("unknown cid-base {name:?}")));
         let base = query.text("cid-base").filter(|name| !name.is_empty()).map(named).transpose()?;
-        // A CIDv0 has only one base, and gets version 1 in any other.
+        // A CIDv0 can only be written in base 58, so asking for another base upgrades it to CIDv1 by default.
         let upgrades = query.flag("upgrade-cidv0-in-output", base.is_some_and(|base| base != Base::Base58Btc))?;
         Ok(Self { base: base.unwrap_or(Base::Base32Lower), upgrades })
     }

@@ -57,7 +57,7 @@ pub(crate) async fn get(call: RpcCall) -> Result<Response, RpcError> {
     let bytes = bytes.await?;
     memory.resize(bytes.capacity());
     let bytes = memory.attach_parked(bytes.into());
-    // Kubo's command line would add a line feed to `application/json`.
+    // Send `text/plain` to Kubo's command line, which would append a line feed to `application/json`.
     let text_type = if call.is_from_kubo() { "text/plain" } else { "application/json" };
     let content_type = if shown == Codec::DAG_JSON { text_type } else { "application/octet-stream" };
     call.stream(StreamFormat::Bytes(content_type), |output| async move {
@@ -112,7 +112,8 @@ pub(crate) async fn stat(call: RpcCall) -> Result<Response, RpcError> {
                 blocks += 1;
                 bytes += size;
                 let name = PinRoot::for_cid(&found.cid);
-                // A stored block counts once, whatever its codecs.
+                // Use a fixed codec in the key, so that a stored block counts once even if it is linked with several
+                // codecs.
                 let codec = if name.is_placeholder() { Codec::CBOR } else { Codec::RAW };
                 if all.add(&Cid::v1(codec, name.dag_node().multihash))? {
                     unique_blocks += 1;

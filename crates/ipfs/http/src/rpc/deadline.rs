@@ -21,18 +21,19 @@ impl RequestDeadline {
         Self { end: timeout.and_then(|timeout| Instant::now().checked_add(timeout)), remark: Arc::default() }
     }
 
-    /// Sets the remark that the client gets at the deadline. It applies to all clones.
+    /// Sets the explanation that is appended to the timeout error. It applies to all clones.
     pub(crate) fn remark(&self, remark: Option<String>) {
         *self.remark.lock() = remark;
     }
 
-    /// A deadline early enough for the remark to reach a client with a timer of its own, such as Kubo's command line.
+    /// Returns a slightly earlier deadline, so that the timeout's explanation reaches a client before its own timer
+    /// fires, as with Kubo's command line.
     pub(crate) fn slightly_earlier(&self) -> Self {
         let earlier = |end: Instant| end - (end.saturating_duration_since(Instant::now()) / 10).min(LEAD_MAX);
         Self { end: self.end.map(earlier), remark: Arc::clone(&self.remark) }
     }
 
-    /// Drops `work` at the deadline.
+    /// Runs `work`, and cancels it with a timeout error at the deadline.
     pub(crate) fn bound<T, F>(self, work: F) -> impl Future<Output = Result<T, RpcError>>
     where
         F: Future<Output = Result<T, RpcError>>,

@@ -27,15 +27,15 @@ pub(crate) struct RpcError {
 /// The kind of an error, by who can fix it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum RpcErrorKind {
-    /// The client: bad arguments.
+    /// The client sent invalid arguments.
     Request,
-    /// The cluster, or the client with another block.
+    /// The operation failed, because of the cluster's state or the block that the client asked for.
     Operation,
-    /// The operator, with a larger quota or disk.
+    /// A quota or disk is full. The operator must enlarge it.
     Space,
-    /// The client, with a faster upload.
+    /// The client uploaded too slowly.
     SlowUpload,
-    /// The operator, with a token of a wider scope.
+    /// The token's scope is too narrow. The operator must issue a wider one.
     Scope,
 }
 
@@ -56,7 +56,7 @@ impl RpcError {
         Self { fault: RpcErrorKind::Scope, kind: ErrorKind::Forbidden, message: message.into() }
     }
 
-    /// Names what the failure concerns.
+    /// Adds `subject`, such as the argument that failed, to the message.
     pub(crate) fn about(self, subject: &str) -> Self {
         Self { message: format!("{subject}: {}", self.message), ..self }
     }
@@ -122,8 +122,8 @@ impl IntoResponse for RpcError {
         let status = match self.fault {
             RpcErrorKind::Request => StatusCode::BAD_REQUEST,
             RpcErrorKind::Operation => StatusCode::INTERNAL_SERVER_ERROR,
-            // The status for a valid request whose result can't be stored for lack of space. 413 is only about the size
-            // of the request, and 429 implies that waiting helps.
+            // Use 507 when a valid request's result can't be stored for lack of space: 413 is only about the size of
+            // the request, and 429 implies that waiting helps.
             RpcErrorKind::Space => StatusCode::INSUFFICIENT_STORAGE,
             RpcErrorKind::SlowUpload => StatusCode::REQUEST_TIMEOUT,
             RpcErrorKind::Scope => StatusCode::FORBIDDEN,

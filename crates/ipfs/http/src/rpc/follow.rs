@@ -20,7 +20,7 @@ use crate::rpc::error::RpcError;
 #[derive(Clone, Debug)]
 pub(crate) struct PathTarget {
     pub(crate) cid: Cid,
-    /// The steps inside of the block.
+    /// The path segments that lead to a value inside the block.
     pub(crate) steps: Vec<String>,
 }
 
@@ -84,7 +84,8 @@ pub(crate) async fn follow(access: &FilteredReadAccess, path: &str) -> Result<Pa
                     cid = next;
                     continue;
                 }
-                // The name may be a field of the dag-pb node itself, such as `Links`.
+                // No link has this name. Keep the error and continue: the name may be a field of the dag-pb node
+                // itself, such as `Links`.
                 Err(error) => failure = Some(error),
             }
         }
@@ -100,8 +101,8 @@ pub(crate) async fn follow(access: &FilteredReadAccess, path: &str) -> Result<Pa
     Ok(PathTarget { cid, steps: Vec::new() })
 }
 
-/// The link that the first steps lead to, and the number of those steps; `None` if all steps lead to a value. If a key
-/// is missing, returns `failure` if there is one.
+/// Follows the path segments `steps` inside a block. Returns the link that they reach and the number of segments used;
+/// `None` if the path ends at a value. For a missing key, the error is `failure` if that is set.
 fn link_inside(
     codec: Codec,
     bytes: &[u8],
@@ -117,7 +118,7 @@ fn link_inside(
     Ok(Some(((**next).clone(), steps.len() - found.rest.len())))
 }
 
-/// The entry of a directory, or the link of a dag-pb node without UnixFS.
+/// Looks up a name in a directory, or among the links of a dag-pb node that isn't UnixFS.
 async fn link_named(access: &FilteredReadAccess, cid: &Cid, name: &Bytes) -> Result<Cid, RpcError> {
     let found = match resolve(access, ContentPath { root: cid.clone(), names: vec![name.clone()] }).await {
         Err(ResolvePathError::Path(ResolveError::Absent { .. })) => None,

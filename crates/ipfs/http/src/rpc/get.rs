@@ -42,9 +42,11 @@ pub(crate) async fn get(call: RpcCall) -> Result<Response, RpcError> {
     let mut pieces: ArchiveStream = if compression.is_some() && !is_archive {
         bare(root)?
     } else {
-        // Without the option the client unpacks the archive.
+        // Without the option `archive`, the client unpacks the tar stream itself, and can restore times to the
+        // nanosecond.
         let precision = if is_archive { TimePrecision::Seconds } else { TimePrecision::Nanoseconds };
-        // Other clients get the same archive each time.
+        // Entries without a stored time get the current time for Kubo's command line. Other clients get a fixed time,
+        // and so the same archive on each request.
         let unstored = if call.is_from_kubo() { SystemTime::now() } else { UNIX_EPOCH };
         let mut limit = RepeatedCidLimit::new(call.node().memory_budget());
         let check = move |names: &[Bytes], cid: &Cid| {
@@ -71,7 +73,7 @@ pub(crate) async fn get(call: RpcCall) -> Result<Response, RpcError> {
         Ok(())
     });
     let mut response = streaming.await?;
-    // For progress bars.
+    // Clients use this header for their progress bars.
     response.headers_mut().insert("x-content-length", bytes.into());
     Ok(response)
 }
@@ -111,7 +113,8 @@ async fn compress(mut pieces: ArchiveStream, level: Compression, output: RpcOutp
     Ok(())
 }
 
-/// `RpcError` recognises an absent block by the type of the error.
+/// Converts an archive error. The inner errors are unwrapped, because `RpcError` recognises an absent block by the
+/// error's type.
 fn failure(error: ArchiveError) -> RpcError {
     match error {
         ArchiveError::Open(error) => error.into(),

@@ -48,7 +48,7 @@ pub(crate) fn refusal(request: &Parts, caller: &Caller, command: &str, scope: To
 pub(crate) fn command_in(path: &str) -> (&str, Option<&str>) {
     let path = path.trim_end_matches('/');
     match path.rsplit_once('/') {
-        // Kubo has further commands below `version`.
+        // A segment after `version` isn't an argument, because Kubo has subcommands there.
         Some((command, argument))
             if !COMMANDS.contains_key(path) && COMMANDS.contains_key(command) && command != "version" =>
         {
@@ -74,7 +74,7 @@ pub(crate) fn scope_of(command: &str) -> TokenScope {
             TokenScope::Read
         }
         command if !COMMANDS.contains_key(command) && unsupported::advice(command).is_some() => TokenScope::Read,
-        // This includes new commands, until they are given a scope here.
+        // All other commands need the admin scope, including new ones that aren't listed above yet.
         _ => TokenScope::Admin,
     }
 }
@@ -82,13 +82,14 @@ pub(crate) fn scope_of(command: &str) -> TokenScope {
 /// Why a request may come from a cross-origin web page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CrossOriginReason {
-    /// The request may come from a page of another address.
+    /// The request may come from a web page of another origin.
     Page,
-    /// A browser reached a node without tokens under a host name.
+    /// A browser used a host name to reach a node that needs no token, which may be DNS rebinding.
     Name,
 }
 
-/// The reason to refuse a sender; `None` if the sender is listed, or isn't a cross-origin web page.
+/// Returns why a request must be refused as cross-origin; `None` if its origin is allowed in the configuration, or it
+/// doesn't come from a cross-origin web page.
 pub(crate) fn cross_origin_reason(request: &Parts, caller: &Caller) -> Option<CrossOriginReason> {
     if request.extensions.get::<AllowedOriginMarker>().is_some() {
         return None;
@@ -103,14 +104,16 @@ pub(crate) fn cross_origin_reason(request: &Parts, caller: &Caller) -> Option<Cr
     let is_browser = is_browser(&request.headers);
     if let Some(page) = page {
         let page = page.parse::<Uri>().ok().and_then(|page| page.authority().cloned());
-        // Another loopback address can be another server, such as the gateway with its stored pages.
+        // Require the same host and port: another loopback address can be another server, such as the gateway with its
+        // stored pages.
         let is_own =
             |page: Authority| page.host().eq_ignore_ascii_case(host.host()) && page.port_u16() == host.port_u16();
         if !page.is_some_and(is_own) {
             return Some(CrossOriginReason::Page);
         }
     } else if is_browser {
-        // For some requests from pages, browsers send neither `Origin` nor `Referer`.
+        // Refuse a browser that sends neither `Origin` nor `Referer`, since browsers omit both for some requests from
+        // pages.
         return Some(CrossOriginReason::Page);
     }
     // A host name that resolves to this node may belong to a foreign page (DNS rebinding). Such a page has no token.

@@ -18,7 +18,7 @@ pub(crate) async fn generate(call: RpcCall) -> Result<Response, RpcError> {
     Ok(json(&json!({ "Name": key.name, "Id": text.text(&key)? })))
 }
 
-/// Leaves out the keys that only other members have.
+/// Lists this node's keys, without those that only other members have.
 pub(crate) async fn ls(call: RpcCall) -> Result<Response, RpcError> {
     let text = IpnsNameFormat::of(&call.query)?;
     let mut told = Vec::new();
@@ -47,7 +47,7 @@ pub(crate) async fn rename(call: RpcCall) -> Result<Response, RpcError> {
     Ok(json(&json!({ "Was": old, "Now": new, "Id": text.text(&key)?, "Overwrite": overwrites })))
 }
 
-/// A key that can't be removed doesn't stop the others.
+/// Removes keys. If one can't be removed, the others are still tried.
 pub(crate) async fn rm(call: RpcCall) -> Result<Response, RpcError> {
     let text = IpnsNameFormat::of(&call.query)?;
     let swarm = call.swarm()?;
@@ -66,10 +66,11 @@ pub(crate) async fn rm(call: RpcCall) -> Result<Response, RpcError> {
     Ok(json(&json!({ "Keys": removed })))
 }
 
-/// Kubo's clients have no command to unpublish a name: removing the key does that.
+/// Removes a key and unpublishes its IPNS name, since Kubo's clients have no separate command to unpublish.
 async fn remove(swarm: &dyn Swarm, keys: &[SwarmKey], name: &str) -> Result<SwarmKey, RpcError> {
     let key = changeable(keys, name)?;
-    // The IPNS name of the key `self` stays published, even if that key has a second key name.
+    // Unpublish only if no other key name has this id: the IPNS name of the key `self` stays published when a second
+    // name for that key is removed.
     if key.reference.is_some() && keys.iter().filter(|other| other.id == key.id).count() == 1 {
         swarm.unpublish(name).await?;
     }
@@ -111,5 +112,5 @@ impl IpnsNameFormat {
     }
 }
 
-/// The key of the node's peer id.
+/// The name of the key from which the node's peer id is derived.
 pub(crate) const OWN_KEY: &str = "self";

@@ -21,9 +21,10 @@ use crate::rpc::repeat_limit::RepeatedCidLimit;
 pub(crate) struct LinkWalk {
     node: Node,
     filter: ContentReadFilter,
-    /// Links with their depths. Below the links of a block is the previous `parent`, with [`RETURN`] as its depth.
+    /// The stack of links still to visit, with their depths. Under a block's links lies a marker with the depth
+    /// [`RETURN`], which restores the previous `parent`.
     pending: LinkStack,
-    /// The block that has the next link.
+    /// The block that contains the next link on the stack.
     parent: Option<Cid>,
     seen: VisitedBlocks,
     depth_max: u64,
@@ -33,7 +34,7 @@ pub(crate) struct LinkWalk {
 enum VisitedBlocks {
     /// The least depth at which each block was met.
     Depths(CidMap),
-    /// Each link to a block is followed again.
+    /// Visited blocks aren't skipped. Repeated visits are only counted against a limit.
     Counted(RepeatedCidLimit),
 }
 
@@ -43,7 +44,7 @@ pub(crate) struct FoundLink {
     pub(crate) cid: Cid,
     /// The block with the link; `None` for a root.
     pub(crate) parent: Option<Cid>,
-    /// The name of a dag-pb link, in a walk with names.
+    /// The name of a dag-pb link, if the walk collects names.
     pub(crate) name: Bytes,
 }
 
@@ -51,7 +52,7 @@ pub(crate) struct FoundLink {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RepeatedLinkPolicy {
     Skipped,
-    /// Up to the [`RepeatedCidLimit`].
+    /// The link is followed again, up to the [`RepeatedCidLimit`].
     Followed,
 }
 
@@ -81,7 +82,7 @@ impl LinkWalk {
         Self { has_names: true, ..self }
     }
 
-    /// Makes `root` the next to be found. The walk still remembers the blocks below earlier roots.
+    /// Makes `root` the next result of the walk. Blocks visited below earlier roots still count as visited.
     pub(crate) fn begin(&mut self, root: &Cid) -> Result<(), RpcError> {
         Ok(self.pending.push(root, &[], 0)?)
     }
@@ -89,7 +90,7 @@ impl LinkWalk {
     /// The next link or root, in the order of the links.
     pub(crate) async fn next(&mut self) -> Result<Option<FoundLink>, RpcError> {
         while let Some((cid, name, depth)) = self.pending.pop()? {
-            // Leaves and repeats need no read, so nothing else would let other tasks run.
+            // Yield now and then: leaves and repeated blocks need no read, so nothing else would let other tasks run.
             consume_budget().await;
             if depth == RETURN {
                 self.parent = Some(cid);
@@ -121,7 +122,7 @@ impl LinkWalk {
     }
 }
 
-/// One CID for all versions of `cid`.
+/// Normalises `cid`, so that its CIDv0 and CIDv1 forms give the same key.
 pub(crate) fn key_of(cid: &Cid) -> Cid {
     let dag_node = PinRoot::for_cid(cid).dag_node();
     Cid::v1(dag_node.codec, dag_node.multihash)

@@ -54,11 +54,12 @@ pub(crate) async fn ls(call: RpcCall) -> Result<Response, RpcError> {
 struct DirectoryLister {
     access: FilteredReadAccess,
     text: CidOutputFormat,
-    /// Entries to leave out at the beginning of each directory. Kubo has no such option.
+    /// The number of entries to skip at the start of each directory. Kubo has no such option.
     offset: usize,
-    /// The type, size, mode and time of an entry are in its own block.
+    /// Whether to read each entry's own block, which has its type, size, mode and time.
     reads_children: bool,
-    /// Each entry is a line, in the stored order. Otherwise the response is one value, sorted by name.
+    /// Whether each entry is sent as its own line, in stored order. Otherwise the response is one JSON value, sorted by
+    /// name.
     is_streamed: bool,
 }
 
@@ -183,7 +184,7 @@ fn time_text(UnixFsTime { seconds, nanoseconds }: UnixFsTime) -> Option<String> 
 /// Go's zero time.
 const NO_TIME: &str = "0001-01-01T00:00:00Z";
 
-/// The memory for sorting a directory.
+/// The maximum memory for sorting a directory's entries.
 const SORTED_BYTES_MAX: usize = 16 << 20;
 
 /// The number of entries whose blocks are read concurrently.

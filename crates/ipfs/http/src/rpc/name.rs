@@ -83,7 +83,8 @@ fn find<'a>(keys: &'a [SwarmKey], wanted: &str) -> Result<(&'a SwarmKey, &'a str
     Ok((key, key.name.as_deref().ok_or_else(lacking)?))
 }
 
-/// Members can have different keys of one name, such as `self`. Two keys never get the same reference here.
+/// Returns the name of the reference that a key publishes. Members can have different keys of the same name, such as
+/// `self`, so a key uses its id if another key already has the usual reference.
 fn reference_of(key: &SwarmKey, name: &str, keys: &[SwarmKey]) -> String {
     let usual = format!("ipns/{name}");
     let is_taken = keys.iter().any(|other| other.reference.as_ref() == Some(&usual));
@@ -115,7 +116,8 @@ pub(crate) async fn resolve(call: RpcCall) -> Result<Response, RpcError> {
     let path = if call.query.flag("offline", false)? || call.query.flag("local", false)? {
         let (name, rest) = name.split_at(name.find('/').unwrap_or(name.len()));
         match swarm.resolve_offline(name).await {
-            // As in Kubo. IPFS WebUI takes an empty stream for an unpublished key, and lists no key after an error.
+            // Send an empty stream for an unpublished name, as Kubo does. IPFS WebUI expects that, and lists no key
+            // after an error.
             Err(error) if error.kind == SwarmErrorKind::Absent && is_stream => {
                 return call.stream(StreamFormat::Lines, |_| async { Ok(()) }).await;
             }
@@ -129,5 +131,5 @@ pub(crate) async fn resolve(call: RpcCall) -> Result<Response, RpcError> {
     Ok(json(&json!({ "Path": respelled.unwrap_or(path) })))
 }
 
-/// How often a change of a reference is tried against other writers.
+/// The maximum number of attempts to update a reference that other writers change concurrently.
 const ATTEMPTS: usize = 8;

@@ -59,7 +59,7 @@ fn command_tree(name: &str, prefix: &str) -> Value {
     json!({ "Name": name, "Subcommands": Vec::from_iter(children), "Options": Vec::from_iter(options) })
 }
 
-/// The part of Kubo's configuration by which programs find the node.
+/// Returns the part of Kubo's configuration that clients use to find the node's addresses.
 pub(crate) fn config(call: &RpcCall) -> Response {
     let id = call.node().swarm().map_or_else(|| call.served.peer_id(), |swarm| swarm.status().id);
     let gateway = gateways::own(&call.served).map(|url| {
@@ -68,7 +68,7 @@ pub(crate) fn config(call: &RpcCall) -> Response {
     json(&json!({ "Identity": { "PeerID": id }, "Addresses": { "Gateway": gateway } }))
 }
 
-/// A node passes pins on to no other service.
+/// Returns an empty list of remote pinning services, since a node never forwards pins.
 pub(crate) fn remote_services() -> Response {
     json(&json!({ "RemoteServices": [] }))
 }
@@ -77,5 +77,5 @@ pub(crate) fn repo_version() -> Response {
     json(&json!({ "Version": REPO_VERSION }))
 }
 
-/// Clients look for a number.
+/// The repository version that the RPC reports. Clients expect a number.
 const REPO_VERSION: &str = "16";

@@ -1,4 +1,5 @@
-//! The table of commands and options, `options.txt`. A command sees only the options that the table calls honoured.
+//! The table of RPC commands and their options, `options.txt`. A command receives only the options that the table marks
+//! as honoured.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -6,14 +7,14 @@ use std::sync::LazyLock;
 use crate::rpc::error::RpcError;
 use crate::rpc::query::{RpcQuery, truth};
 
-/// The lines of the table for a command.
+/// The arguments and options of one command, from `options.txt`.
 #[derive(Debug, Default)]
 pub(crate) struct CommandSignature {
     pub(crate) arguments_max: Option<usize>,
     pub(crate) options: Vec<OptionRule>,
 }
 
-/// An option.
+/// One option of a command, and how far it is supported.
 #[derive(Clone, Debug)]
 pub(crate) struct OptionRule {
     pub(crate) name: &'static str,
@@ -61,7 +62,7 @@ impl CommandSignature {
 
     /// The first unknown and ignored options of a request, as the value of a header.
     pub(crate) fn ignored(&self, sent: &RpcQuery) -> Option<String> {
-        // Reads need the network only to resolve a name.
+        // Report `offline` and `local` as ignored only for `/ipns/` paths, the only reads that use the network.
         let has_name = sent.arguments().any(|path| path.starts_with("/ipns/"));
         let has_no_effect = |rule: &OptionRule| match rule.support {
             OptionSupportLevel::Ignored => true,
@@ -107,7 +108,7 @@ pub(crate) fn ignored_header<'a>(names: impl Iterator<Item = &'a str>) -> Option
     (!names.is_empty()).then(|| names.join(", "))
 }
 
-/// `None` for a malformed table.
+/// Parses `options.txt`; `None` if it is malformed.
 fn parse(table: &'static str) -> Option<BTreeMap<&'static str, CommandSignature>> {
     let mut commands = BTreeMap::<_, CommandSignature>::new();
     for line in table.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
@@ -148,6 +149,6 @@ const DEPENDENT: [(&str, &str, &str); 3] =
 
 pub(crate) const IGNORED: &str = "blockraft-ignored";
 
-/// Proxies limit the size of response headers.
+/// The maximum number of ignored options that the response header lists. Proxies limit the size of response headers.
 const IGNORED_MAX: usize = 16;
 const NAME_BYTES_MAX: usize = 40;

@@ -36,19 +36,20 @@ pub(crate) enum StreamFormat {
     Lines,
     /// Bytes of a media type.
     Bytes(&'static str),
-    /// The content of files, with the length. Every client notices missing bytes.
+    /// File content of this total length. The length is announced, so every client notices missing bytes.
     Files(u64),
 }
 
-/// The receiver of a response's pieces. Memory holds a few pieces at most: a slow client makes the command wait.
+/// The channel to which a command writes its response in chunks. At most a few chunks are buffered, so a slow client
+/// makes the command wait.
 #[derive(Debug)]
 pub(crate) struct RpcOutput {
     pieces: mpsc::Sender<Bytes>,
 }
 
 impl RpcOutput {
-    /// Returns once the connection has taken the piece. A slow client thus stops the command between two pieces, where
-    /// the budget can take its blocks back, and never in the middle of a read.
+    /// Sends a chunk, and returns once the connection has taken it. A slow client thus pauses the command between two
+    /// chunks, where the memory budget can reclaim its blocks, and never in the middle of a read.
     pub(crate) async fn bytes(&self, piece: impl Into<Bytes>) {
         let piece = piece.into();
         // If the receiver is gone, the command is dropped as well.
@@ -62,13 +63,14 @@ impl RpcOutput {
         Ok(())
     }
 
-    /// Queues a short piece.
+    /// Queues a short chunk of the response.
     pub(crate) async fn text(&self, piece: impl Into<Bytes>) {
         let piece = piece.into();
         let _gone = self.pieces.send(piece).await;
     }
 
-    /// Leaves out the line if the client reads slowly, or not before the end of the upload.
+    /// Queues a JSON line without waiting. The line is dropped if the client reads slowly, or doesn't read until its
+    /// upload has ended.
     pub(crate) fn try_send_line(&self, line: &impl Serialize) {
         if let Ok(line) = line_of(line) {
             let _full = self.pieces.try_send(line.into());
@@ -95,7 +97,7 @@ pub(crate) async fn stream<F>(
 where
     F: Future<Output = Result<(), RpcError>> + Send + 'static,
 {
-    // No trailer can follow an announced length.
+    // A response with a `Content-Length` can't have a trailer, so it reports a late error by breaking the connection.
     let late = if matches!(form, StreamFormat::Files(_)) { MidStreamErrorFormat::Break } else { late };
     let (sender, pieces) = mpsc::channel(PIECES_MAX);
     let mut running =
@@ -129,7 +131,8 @@ where
         stream::iter(frames.into_iter().flatten())
     });
     let frames = frames.or_else(async |error| {
-        // hyper sends its buffer only when the body is pending, and drops the buffer at an error.
+        // Yield once, so that the earlier bytes are sent: hyper flushes its buffer only when the body is pending, and
+        // drops the buffer at an error.
         yield_now().await;
         Err(error)
     });
@@ -155,11 +158,11 @@ where
     Ok((headers, ending, Body::new(StreamBody::new(frames))).into_response())
 }
 
-/// A command with its pieces.
+/// A running command, with the receiver of its response chunks.
 struct RunningCommand {
     command: Option<BoxFuture<'static, Result<(), RpcError>>>,
     pieces: mpsc::Receiver<Bytes>,
-    /// Reported after the last piece.
+    /// The command's error, which is reported after its last chunk.
     failure: Option<RpcError>,
 }
 
@@ -187,7 +190,7 @@ impl RunningCommand {
 fn trailer(message: &str) -> HeaderMap {
     let mut text = String::new();
     for letter in message.chars() {
-        // A header has visible ASCII letters and spaces.
+        // Escape everything but visible ASCII characters and spaces, which is all that a header value may contain.
         let _infallible = match letter {
             ' '..='~' => write!(text, "{letter}"),
             other => write!(text, "{}", other.escape_default()),

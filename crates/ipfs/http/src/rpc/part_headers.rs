@@ -15,11 +15,11 @@ use crate::rpc::go_mode::GoFileMode;
 pub(crate) enum UploadPartKind {
     File,
     Directory,
-    /// The content is the target.
+    /// A symbolic link. The part's content is the link's target.
     Symlink,
 }
 
-/// The mode and the time of a part on the client's disk.
+/// The mode and modification time that an uploaded file has on the client's disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct UploadPartMetadata {
     pub(crate) mode: GoFileMode,
@@ -84,7 +84,7 @@ pub(crate) fn path_and_stat_of(headers: &HeaderMap) -> Result<(Bytes, UploadPart
         match key.trim_ascii().to_ascii_lowercase().as_slice() {
             b"name" => stat = UploadPartMetadata::of(&value),
             b"filename" => plain = plain.or(Some(value)),
-            // RFC 8187: charset'language'name.
+            // RFC 8187 encodes this parameter as `charset'language'name`.
             b"filename*" => {
                 extended = value.splitn(3, |byte| *byte == b'\'').last().map(|name| percent_decode(name).collect());
             }
@@ -113,7 +113,7 @@ fn parameter_value(text: &[u8]) -> Option<(Vec<u8>, &[u8])> {
     }
 }
 
-/// Decodes a name like a value of a query. A name with a stray `%` wasn't encoded, and stays.
+/// Decodes a file name like a query string value. A name with a stray `%` wasn't encoded, and is returned unchanged.
 fn unescape(name: Vec<u8>) -> Bytes {
     let is_escape = |behind: &[u8]| behind.get(..2).is_some_and(|digits| digits.iter().all(u8::is_ascii_hexdigit));
     if !name.split(|byte| *byte == b'%').skip(1).all(is_escape) {

@@ -94,13 +94,13 @@ async fn add_or_rename(
     if renamed.is_empty() {
         return adder.add(cid, options).await;
     }
-    // A new name never shortens the life of a pin.
+    // Use the latest of the old and new expiry times, so that renaming never shortens a pin's life.
     let expires = expires.and_then(|asked| renamed.iter().try_fold(asked, |last, pin| Some(last.max(pin.expires?))));
     adder.clone().expiring(expires).add(cid, options).await?;
     for PinInfo { name, extent, .. } in renamed {
         let mut old = UnpinOptions::new(UnpinExtentFilter::Only(extent)).named(name).exact_cid();
         if extent == PinExtent::Recursive {
-            // A concurrent rename may have removed the new pin.
+            // Remove the old pin only if the CID stays pinned: a concurrent rename may have removed the new pin.
             old = old.if_pinned(cid.clone());
         }
         set.clone().expiring(expires).remove(cid, &old).await?;
@@ -108,7 +108,8 @@ async fn add_or_rename(
     Ok(())
 }
 
-/// Renews the caller's expiring unnamed request to `/pins`, if there is one. Returns whether no other pin is needed.
+/// Renews the caller's unnamed Pinning Service API pin of `cid`, if there is one and it expires. Returns `true` if no
+/// other pin needs to be added.
 async fn renew_unnamed_request(
     adder: &PinAdder,
     set: &PinSet,
@@ -120,11 +121,12 @@ async fn renew_unnamed_request(
         return Ok(false);
     }
     adder.add(cid, &options.clone().named(PIN_REQUEST_NOTE)).await?;
-    // Without an owner, the request may be that of another user, who can delete it.
+    // A caller without an owner still needs its own pin: the renewed request may be another user's, who can delete it.
     Ok(set.owner().is_some() && !own.iter().any(|pin| pin.name.as_str().is_empty()))
 }
 
-/// The pins of `cid` that have the caller's owner, or none like the caller.
+/// Returns the pins of `cid` that belong to the caller's owner. For a caller without an owner, these are the pins
+/// without one.
 async fn own_pins(set: &PinSet, cid: &Cid) -> Result<Vec<PinInfo>, RpcError> {
     Ok(set.of(cid).await?.into_iter().filter(|pin| pin.owner.as_ref() == set.owner()).collect())
 }
@@ -149,7 +151,8 @@ pub(crate) async fn rm(call: RpcCall) -> Result<Response, RpcError> {
     for path in call.query.some_arguments()? {
         roots.push(block_at(&access, &path).await?);
     }
-    // An error response can't name the pins that were removed before the error.
+    // Check the later roots before removing any pin, because an error response can't list the pins that were already
+    // removed.
     for cid in roots.iter().skip(1) {
         check_removable(call.node(), &set, cid, extents).await?;
     }
@@ -192,7 +195,7 @@ async fn check_removable(node: &Node, set: &PinSet, cid: &Cid, extents: UnpinExt
     }
 }
 
-/// IPFS Cluster and other programs match on this exact text.
+/// The error for a CID that isn't pinned. IPFS Cluster and other clients match on this exact text.
 fn not_pinned() -> RpcError {
     RpcError::new("not pinned or pinned indirectly")
 }
@@ -223,11 +226,11 @@ pub(crate) async fn update(call: RpcCall) -> Result<Response, RpcError> {
         PinAdder::of(&call)?.expiring(pin.expires).add(&new, &options).await?;
     }
     if unpins && old != new {
-        // A pin that somebody has set meanwhile under another name wasn't moved, and stays.
+        // Remove only the pins that were copied to the new root. A pin added meanwhile under another name stays.
         for PinInfo { name, expires, .. } in before {
             let moved = UnpinOptions::new(UnpinExtentFilter::Only(PinExtent::Recursive)).named(name).exact_cid();
             match set.clone().expiring(expires).remove(&old, &moved.if_pinned(new.clone())).await {
-                // The old pin is the new pin.
+                // Both CIDs identify the same DAG node, so the old pin is also the new one, and stays.
                 Err(PinError::NoSuccessor) if dag_node_of(&old) == dag_node_of(&new) => {}
                 removed => removed.map(drop)?,
             }
@@ -295,7 +298,7 @@ pub(crate) async fn ls(call: RpcCall) -> Result<Response, RpcError> {
         if cids.is_empty() {
             listing.all(&mut lines).await?;
         }
-        // A failure can't follow half a JSON value, so all arguments are looked up first.
+        // Look up all arguments first, because an error can't be reported once part of the JSON value has been sent.
         let mut rows = Vec::new();
         for cid in &cids {
             rows.extend(listing.of(cid).await?.map(|row| (cid, row)));
@@ -334,7 +337,7 @@ struct PinLister {
     names: PinNameOptions,
 }
 
-/// A listing's row for one CID.
+/// The entry for one CID in the output of `pin/ls`.
 struct PinListRow {
     kind: String,
     name: String,
@@ -378,13 +381,13 @@ impl PinLister {
     async fn all(&self, lines: &mut PinListWriter) -> Result<(), RpcError> {
         let mut roots = LinkStack::default();
         let mut told = CidMap::new(self.node.memory_budget());
-        // Blocks below a root have no names.
+        // Indirect pins have no names, so search for them only if the name filter accepts an empty name.
         let finds_indirect = matches!(self.wanted, PinTypeFilter::All | PinTypeFilter::Indirect) && self.names.take("");
         let mut pins = PinsByCid::new(&self.set);
         while let Some(page) = pins.next_page().await? {
             for (root, pins) in &page {
                 let row = self.row(pins);
-                // A CID has one type in a listing of all types.
+                // Remember the root, so that it isn't listed again as an indirect pin.
                 if finds_indirect && (row.is_some() || pins.iter().any(|pin| pin.is_complete)) {
                     told.add(&key_of(root))?;
                     if pins.iter().any(PinInfo::keeps_dag) {
@@ -410,22 +413,24 @@ impl PinLister {
         Ok(())
     }
 
-    /// The row for the pins of one CID. A marked pin shares blocks even while incomplete, so names include it.
+    /// Builds the output entry for the pins of one CID. If names are listed, it includes an incomplete pin that is
+    /// marked for sharing, since that already shares its blocks.
     fn row(&self, pins: &[PinInfo]) -> Option<PinListRow> {
         let wanted = pins.iter().filter(|pin| self.wanted.takes(pin.extent) && self.names.take(pin.name.as_str()));
         let listed = wanted.filter(|pin| pin.is_complete || (is_marked(pin) && self.names.are_told()));
         let extent = listed.clone().filter(|pin| pin.is_complete).map(|pin| pin.extent).max();
-        // Programs that ask for one type take each row for a complete pin.
+        // List incomplete pins only for the type `all`: clients that ask for one type assume that every listed pin is
+        // complete.
         if extent.is_none() && self.wanted != PinTypeFilter::All {
             return None;
         }
-        // Among equals, the last and newest wins.
+        // Choose the name to show. Among equally ranked pins, `max_by_key` returns the last, which is the newest.
         let named = listed.max_by_key(|pin| (is_marked(pin), pin.extent, !pin.name.as_str().is_empty()))?;
         let name = if self.names.are_told() { named.name.as_str() } else { "" };
         Some(PinListRow { kind: extent.map_or("incomplete", name_of).to_owned(), name: name.to_owned() })
     }
 
-    /// How a block is pinned; `None` if no name matches.
+    /// Returns how the block `cid` is pinned; `None` if its pins don't match the name filter.
     async fn of(&self, cid: &Cid) -> Result<Option<PinListRow>, RpcError> {
         let own = self.set.of(cid).await?;
         if own.iter().any(|pin| pin.is_complete && self.wanted.takes(pin.extent)) {
@@ -436,12 +441,13 @@ impl PinLister {
             let mark = mark.map(|pin| format!(", but the incomplete pin {} marks its blocks for sharing", pin.name));
             RpcError::new(format!("path '/ipfs/{cid}' is not pinned{}", mark.unwrap_or_default()))
         };
-        // For Kubo, a direct pin's root may be pinned indirectly too, and a recursive pin's root never.
+        // As in Kubo, the root of a direct pin may also be reported as pinned indirectly, but the root of a recursive
+        // pin never is.
         if matches!(self.wanted, PinTypeFilter::Direct | PinTypeFilter::Recursive) || own.iter().any(PinInfo::keeps_dag)
         {
             return Err(not_pinned());
         }
-        // As in Kubo, a pin of the other CID version doesn't count.
+        // As in Kubo, a pin of the same block under the other CID version isn't an indirect pin.
         let is_above = |root: &Cid, extent| extent == PinExtent::Recursive && dag_node_of(root) != dag_node_of(cid);
         let root = pins::root_above(&self.node, &self.set, cid, is_above).await?.ok_or_else(not_pinned)?;
         let name = self.row(&own).map(|row| row.name).unwrap_or_default();
@@ -497,7 +503,7 @@ pub(crate) const fn name_of(extent: PinExtent) -> &'static str {
     }
 }
 
-/// The limit of [`Node::unrepairable_blocks`].
+/// The maximum number of blocks that [`Node::unrepairable_blocks`] returns.
 const LOST_LISTED_MAX: usize = 1_024;
 
 /// The time between two lines about the progress of a pin.

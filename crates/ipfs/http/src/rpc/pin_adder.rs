@@ -64,7 +64,7 @@ impl PinAdder {
                 }
             };
             self.deadline.slightly_earlier().bound(fetched).await?;
-            // Kubo's rules for the other pins of the root apply once the pin is complete.
+            // Add the pin again now that it is complete, to apply Kubo's rules to the root's other pins.
             added = self.set.add(root, options).await;
         }
         explained(&self.set, pin, added.map(drop), |error| failure(root, error)).await
@@ -85,7 +85,7 @@ impl PinAdder {
         }
     }
 
-    /// Keeps the text up to date that a client gets at its timeout.
+    /// Keeps updating the explanation that the client gets if the request times out.
     async fn explain_timeout(&self, root: &Cid, pin: PinId) -> Infallible {
         let should_continue = format!(
             "the fetch of {root} continues in the background; `ipfs pin rm` cancels it, but also removes your other pins \

@@ -1,4 +1,5 @@
-//! Kubo's rules for pins as options, and its messages for a failed pin or a block that can't be removed.
+//! Builds pin options that follow Kubo's rules, and Kubo's error messages for a failed pin or a block that can't be
+//! removed.
 
 use blockraft_blocks::Cid;
 use blockraft_catalog::label::LABEL_BYTES_MAX;
@@ -49,14 +50,14 @@ pub(crate) async fn explained<T>(
     Err(usage.iter().fold(failure(error), |failure, usage| failure.noting(usage)))
 }
 
-/// The root of a complete pin that covers the block, and that passes a test.
+/// Returns the root of a complete pin that covers the block `cid` and satisfies `passes`, if there is one.
 pub(crate) async fn root_above(
     node: &Node,
     pins: &PinSet,
     cid: &Cid,
     passes: impl Fn(&Cid, PinExtent) -> bool,
 ) -> Result<Option<Cid>, RpcError> {
-    // The catalog records no links to identity CIDs.
+    // Ask the catalog first, except for an identity CID: the catalog records no links to those.
     if let Some(&multihash) = cid.multihash() {
         let page = pins.covering(multihash, None, HOLDERS_MAX).await?.value;
         let found = page.pins.iter().find(|pin| pin.is_complete && passes(&pin.cid, pin.extent));

@@ -1,4 +1,4 @@
-//! The pins by CID, since Kubo lists each CID once.
+//! Lists pins grouped by CID, since Kubo lists each CID once.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use blockraft_node::{Consistency, PinInfo, PinSet};
 
 use crate::rpc::error::RpcError;
 
-/// A listing, page by page.
+/// A paginated listing of pins, grouped by CID.
 pub(crate) struct PinsByCid {
     pins: PinSet,
     after: Option<Multihash>,
@@ -42,7 +42,8 @@ impl PinsByCid {
         Ok(Some(by_cid(page.items)))
     }
 
-    /// All pins of the next roots in the owner's index. The listing by root would read the pins of all owners.
+    /// Reads the next page of the owner's pin index, and returns all pins of the roots on it. Listing by root instead
+    /// would read the pins of all owners.
     async fn next_of_owner(&mut self, limit: usize) -> Result<Vec<PinInfo>, RpcError> {
         let page =
             self.pins.search(&PinQuery::default(), self.cursor.take(), limit, Consistency::default()).await?.value;

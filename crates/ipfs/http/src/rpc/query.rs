@@ -49,13 +49,13 @@ impl RpcQuery {
         Ok(())
     }
 
-    /// At least one argument.
+    /// Returns all arguments, and fails if there are none.
     pub(crate) fn some_arguments(&self) -> Result<Vec<String>, RpcError> {
         let arguments: Vec<_> = self.arguments().map(str::to_owned).collect();
         if arguments.is_empty() { Err(RpcError::bad_request("argument \"arg\" is required")) } else { Ok(arguments) }
     }
 
-    /// The only argument.
+    /// Returns the first argument, for commands that take only one. Fails if there is none.
     pub(crate) fn argument(&self) -> Result<&str, RpcError> {
         self.arguments().next().ok_or_else(|| RpcError::bad_request("argument \"arg\" is required"))
     }
@@ -85,7 +85,7 @@ impl RpcQuery {
         self.text(name).filter(|text| !text.is_empty()).map(read).transpose()
     }
 
-    /// The time that the client wants to wait.
+    /// Parses the option `timeout`: how long the client is willing to wait.
     pub(crate) fn timeout(&self) -> Result<Option<Duration>, RpcError> {
         Ok(self.duration("timeout")?.filter(|time| !time.is_zero()))
     }

@@ -34,7 +34,7 @@ pub(crate) async fn refs(call: RpcCall) -> Result<Response, RpcError> {
     let mut roots = Vec::new();
     for path in call.query.some_arguments()? {
         let root = readable_at(&access, &path).await?;
-        // The walk reads no block without links.
+        // Check that the root exists: the walk doesn't read blocks whose codec has no links, and wouldn't notice.
         size_of(call.node(), &root).await?;
         roots.push(root);
     }
@@ -57,7 +57,8 @@ pub(crate) async fn refs(call: RpcCall) -> Result<Response, RpcError> {
     .await
 }
 
-/// Names all present blocks. Blocks have no codec by themselves, so all of them are raw here, as in Kubo.
+/// Handles `refs/local`, which lists all stored blocks. Blocks are stored without a codec, so all are listed as raw, as
+/// in Kubo.
 pub(crate) async fn local(call: RpcCall) -> Result<Response, RpcError> {
     let text = call.cid_text()?;
     let node = call.node().clone();

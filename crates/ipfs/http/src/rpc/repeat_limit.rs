@@ -1,4 +1,4 @@
-//! Ends walks that follow every path: a DAG of 51 blocks can have 2^50 paths.
+//! Limits DAG walks that follow repeated links: a DAG of 51 blocks can have 2^50 paths.
 
 use std::io;
 
@@ -7,8 +7,8 @@ use blockraft_files::internal::{CidMap, MemoryBudget};
 
 /// Allows any number of different CIDs, and repeats in proportion to them.
 pub(crate) struct RepeatedCidLimit {
-    /// The number of initial steps that aren't recorded, so that most walks record nothing. Twice as many steps are
-    /// always allowed.
+    /// The number of initial steps whose CIDs aren't recorded, so that most walks record nothing. A walk may always
+    /// take twice this many steps.
     free_steps: u64,
     steps: u64,
     different: u64,

@@ -9,7 +9,7 @@ use crate::rpc::call::{RpcCall, json};
 use crate::rpc::error::RpcError;
 use crate::rpc::output::StreamFormat;
 
-/// An owner gets its own usage, its quota, and the number of its pins.
+/// Handles `repo/stat`. An owner gets its own usage, its quota, and the number of its pins.
 pub(crate) async fn stat(call: RpcCall) -> Result<Response, RpcError> {
     let (bytes, quota, objects) = if let Some(owner) = call.caller.owner() {
         let record = call.node().owner(owner, Consistency::default()).await?.value.ok_or(PinError::OwnerAbsent)?;
@@ -45,7 +45,7 @@ pub(crate) async fn gc(call: RpcCall) -> Result<Response, RpcError> {
                 None => node.sweep(after, PAGE).await.map(|swept| swept.value),
             };
             let (sweep, removed) = match swept {
-                // The advice names the pin, which may belong to another owner.
+                // Don't give owners the advice: it identifies the blocking pin, which may belong to another owner.
                 Err(error @ GcPageError::Pinning) if owner.is_none() => {
                     let advice = node.gc_pause().await.unwrap_or_else(|| "ask again".to_owned());
                     return Err(RpcError::new(format!("{error}; {advice}")));
@@ -60,7 +60,8 @@ pub(crate) async fn gc(call: RpcCall) -> Result<Response, RpcError> {
             (after, spared) = (sweep.next, spared + sweep.spared_blocks);
             if after.is_none() {
                 if spared > 0 {
-                    // Kubo's clients take any further line for a removed block or for an error.
+                    // Log the count instead of sending it: Kubo's clients read any further line as a removed block or
+                    // an error.
                     tracing::info!(blocks = spared, "collection_spared_uploads");
                 }
                 return Ok(());

@@ -11,7 +11,7 @@ use tokio::time::sleep;
 use crate::caller::Caller;
 use crate::token::{Token, TokenName};
 
-/// The same body, which ends with an error once the caller's token is gone.
+/// Wraps `body` so that it ends with an error once the caller's token is revoked.
 pub(crate) fn until_revoked(body: Body, node: &Node, caller: &Caller) -> Body {
     let Caller::Holder(name, token) = caller else { return body };
     let pieces = body.into_data_stream().take_until(Box::pin(removal(node.clone(), name.clone(), token.clone())));
@@ -26,7 +26,8 @@ pub(crate) fn until_revoked(body: Body, node: &Node, caller: &Caller) -> Body {
 async fn removal(node: Node, name: TokenName, token: Token) {
     loop {
         sleep(POLL_PERIOD).await;
-        // In a task: this future is polled only with the body, and a suspended read keeps one of the node's few read slots.
+        // Read in a separate task: this future is polled only when the body is, and a suspended read would keep one of
+        // the node's few read slots.
         let node = node.clone();
         let label = name.token_label();
         if let Ok(Ok(found)) = tokio::spawn(async move { node.reference(label, Consistency::Local).await }).await

@@ -90,7 +90,8 @@ pub(crate) async fn disconnect(call: RpcCall) -> Result<Response, RpcError> {
     Ok(json(&json!({ "Strings": lines })))
 }
 
-/// The arguments by the peer id at their end. An address without one stands for itself.
+/// Groups the arguments, which are multiaddresses, by the peer id at their end. An address without a peer id forms its
+/// own group.
 fn by_peer(call: &RpcCall) -> Result<BTreeMap<String, Vec<String>>, RpcError> {
     let mut peers = BTreeMap::<_, Vec<_>>::new();
     for address in call.query.some_arguments()? {

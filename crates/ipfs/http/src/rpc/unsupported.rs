@@ -33,7 +33,8 @@ pub(crate) fn needs_swarm(command: &str) -> bool {
 pub(crate) const NO_SWARM: &str =
     "this node has joined no IPFS network; docs/use/swarm.md has the settings, such as swarm_bootstrap";
 
-/// The first row that lists the command, or a parent command, applies.
+/// Unsupported commands, with advice on what to use instead. The first row that lists the command, or a parent command,
+/// applies.
 const COUNTERPARTS: [(&[&str], &str); 15] = [
     (&["config"], "settings are in the node's blockraft.toml, and take effect at the next start"),
     (

@@ -31,7 +31,7 @@ pub(crate) struct MultipartUpload {
     pieces: BodyChunks,
 }
 
-/// One part.
+/// One part of a multipart upload.
 pub(crate) struct UploadPart {
     field: Field<'static>,
     pieces: BodyChunks,
@@ -45,7 +45,7 @@ pub(crate) struct UploadPart {
 #[derive(Clone)]
 pub(crate) struct BodyChunks {
     body: Arc<Mutex<BoxStream<'static, io::Result<Bytes>>>>,
-    /// Bytes that went into the parser since the last result.
+    /// The number of bytes fed to the multipart parser since it last produced a part or a chunk.
     unread: Arc<AtomicUsize>,
     /// Whether the parser has used up its buffer.
     is_wanted: Arc<AtomicBool>,
@@ -121,7 +121,8 @@ impl BodyChunks {
         Self { body, unread: Arc::default(), is_wanted: Arc::default(), has_given: false }
     }
 
-    /// The parser's input. The parser asks at every step, so many small parts would draw the whole body into its buffer.
+    /// Returns the parser's input stream, which yields only while the parser needs more bytes. The parser polls its
+    /// input at every step, so many small parts would otherwise draw the whole body into its buffer.
     fn on_demand(mut self) -> impl Stream<Item = io::Result<Bytes>> {
         stream::poll_fn(move |context| {
             if self.is_wanted.load(Ordering::Relaxed) { self.poll_next_unpin(context) } else { Poll::Pending }
@@ -170,7 +171,8 @@ pub(crate) async fn drain_refused(headers: &HeaderMap, body: Body) {
     let _late = timeout(REFUSED_TIMEOUT, BodyChunks::of(body, REFUSED_TIMEOUT).drain()).await;
 }
 
-/// The parser takes all pieces that are ready. After each piece none is ready for a moment, so memory holds few.
+/// Returns `Pending` once after each chunk. The parser buffers all chunks that are ready, so this keeps its buffer
+/// small.
 impl Stream for BodyChunks {
     type Item = Result<Bytes, io::Error>;
 
@@ -190,7 +192,7 @@ impl Stream for BodyChunks {
     }
 }
 
-/// The longest content that needs no reservation.
+/// The maximum size of a part that is read into memory without a reservation from the memory budget.
 const UNCHARGED_BYTES_MAX: usize = 64 << 10;
 
 /// The maximum number of bytes that the parser may consume without producing a part, or a piece of one.
@@ -200,7 +202,7 @@ const UNREAD_BYTES_MAX: usize = 1 << 20;
 const DRAINED_BYTES_MAX: usize = 256 << 20;
 const DRAINED_PAUSE_MAX: Duration = Duration::from_millis(500);
 
-/// The bytes that earn an upload a further second after a failure.
+/// When an upload is drained after a failure, each time this many bytes arrive extends the timeout by one second.
 const DRAINED_RATE_MIN: usize = 64 << 10;
 
 /// The timeout for draining an upload that is refused as a whole.

@@ -9,7 +9,7 @@ use blockraft_node::{PinSet, QuotaAccount};
 #[derive(Clone)]
 pub(crate) struct UploadFactory {
     pub(crate) pins: PinSet,
-    /// `None` without an owner and a quota.
+    /// The quota account that uploads are charged to; `None` if the caller has neither an owner nor a quota.
     pub(crate) account: Option<Arc<QuotaAccount>>,
 }
 

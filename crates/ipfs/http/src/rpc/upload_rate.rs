@@ -42,7 +42,7 @@ pub(crate) fn paced(
     stream::unfold(Some((body, wait_max)), next).fuse()
 }
 
-/// Whether an error of [`paced`] is the direct cause, or the upload lost its slot in a stall.
+/// Whether `error` means that the upload was too slow: either [`paced`] aborted it, or it stalled and lost its slot.
 pub(crate) fn is_too_slow(error: &(dyn Error + 'static)) -> bool {
     error.downcast_ref().and_then(io::Error::get_ref).is_some_and(|cause| cause.is::<UploadTooSlowError>())
         || iter::successors(Some(error), |&error| error.source()).any(<dyn Error>::is::<StallError>)

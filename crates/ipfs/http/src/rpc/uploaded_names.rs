@@ -10,8 +10,8 @@ use blockraft_files::{BlockAccess, BlockAccessError};
 use blockraft_node::internal::Upload;
 use parking_lot::Mutex;
 
-/// Block access that remembers at least the last [`NAMES_MIN`] stored blocks. An import puts the first 16 roots of a
-/// CAR file last.
+/// Block access that remembers the hashes of at least the last [`NAMES_MIN`] stored blocks. These include the first 16
+/// roots of a CAR file, which an import stores last.
 pub(crate) struct UploadTrackingAccess<'a> {
     access: &'a Upload,
     names: Mutex<RecentHashes>,

@@ -1,4 +1,4 @@
-//! Adds the pins from before an upgrade to the index.
+//! Adds the pins that were created before an upgrade to the pin index.
 
 use core::time::Duration;
 
@@ -7,7 +7,7 @@ use tracing::debug;
 
 use crate::keeper::host::{KeeperCatalog, PinKeeperError, PinKeeperHost, read};
 
-/// Returns when the index is complete.
+/// Indexes the remaining pins step by step, and returns when the pin index is complete.
 pub(crate) async fn backfill(host: &dyn PinKeeperHost) {
     loop {
         match step(host).await {
@@ -21,7 +21,7 @@ pub(crate) async fn backfill(host: &dyn PinKeeperHost) {
     }
 }
 
-/// Returns the time until the next step, if one is needed.
+/// Commits one indexing step. Returns the pause before the next step; `None` if the index is complete.
 async fn step(host: &dyn PinKeeperHost) -> Result<Option<Duration>, PinKeeperError> {
     let begun = host.now();
     let Some(step) = read(host, KeeperCatalog::next_index_step).await? else { return Ok(None) };
@@ -31,7 +31,8 @@ async fn step(host: &dyn PinKeeperHost) -> Result<Option<Duration>, PinKeeperErr
 
 const LOOK: Duration = Duration::from_secs(1);
 
-/// The pause as a multiple of the last step's time. Meanwhile clients write, and slower members catch up.
+/// The pause between two indexing steps, as a multiple of the last step's duration. It lets clients write, and slower
+/// members catch up.
 const PAUSE_PER_STEP: u32 = 3;
 
 #[cfg(test)]

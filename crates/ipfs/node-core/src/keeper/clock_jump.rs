@@ -35,9 +35,10 @@ impl ClockJumpDetector {
         }
     }
 
-    /// Whether the member may report its clock, if the first due pin has this expiry.
+    /// Whether the member may report its wall clock now. `expiry` is the expiry time of the first pin that is due.
     pub(crate) fn allows(&mut self, now: Duration, expiry: u64) -> bool {
-        // A jump before the start looks like a long outage, or like the restore of an old backup.
+        // A pin that was long overdue at startup is treated like a clock jump: a jump before the start can't be told
+        // from a long outage, or from the restore of an old backup.
         let overdue = (self.start.1.saturating_sub(expiry) > OVERDUE_MIN).then_some(self.start.0);
         let since = self.jump.map(|(since, _)| since).or(overdue);
         let left = since.map_or(Duration::ZERO, |since| self.lasts.saturating_sub(now.saturating_sub(since)));
@@ -48,7 +49,8 @@ impl ClockJumpDetector {
     }
 }
 
-/// This constant and the next are in milliseconds.
+/// A forward step of the wall clock counts as a jump if it exceeds this. This constant and the next are in
+/// milliseconds.
 const JUMP_MIN: u64 = 60_000;
 const OVERDUE_MIN: u64 = 600_000;
 

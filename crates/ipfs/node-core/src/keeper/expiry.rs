@@ -73,8 +73,8 @@ pub(crate) async fn report(
     Ok(())
 }
 
-/// Releases due pins, and ends each round of reports after a minute. Never returns: drop the future when the member no
-/// longer leads.
+/// Releases due pins, and discards the voters' clock reports after a minute. Never returns: drop the future when the
+/// member no longer leads.
 pub async fn expire_pins(host: Arc<dyn PinExpiryHost>) {
     let mut round = None;
     loop {
@@ -83,7 +83,8 @@ pub async fn expire_pins(host: Arc<dyn PinExpiryHost>) {
     }
 }
 
-/// `seen` is the last round, with the time when it was first seen. Returns whether more pins may be due.
+/// Expires one page of the pins that are due by a majority of the voters' clocks, or ends an outdated round of clock
+/// reports. `seen` is the last such round, with the time when it was first seen. Returns whether more pins may be due.
 pub(crate) async fn expire(
     host: &dyn PinExpiryHost,
     seen: &mut Option<(Position, Duration)>,
@@ -96,7 +97,7 @@ pub(crate) async fn expire(
     if round.term < term || host.now().saturating_sub(since) >= ROUND_TIME {
         return host.commit(LifetimeCommand::ForgetClocks.into()).await.map(|_| false);
     }
-    // Read the membership after the round, because every later membership change ends the round.
+    // Read the membership after the clock reports, because any later membership change invalidates those reports.
     let Membership { voters, outgoing, .. } = host.membership();
     let voters = [voters, outgoing].map(|half| Vec::from_iter(half.into_keys()));
     let Some(time) = clocks.agreed(&voters) else { return Ok(false) };
@@ -106,10 +107,10 @@ pub(crate) async fn expire(
     Ok(outcomes.into_iter().collect::<Result<Vec<_>, _>>()?.contains(&DagOutcome::PinReleasing))
 }
 
-/// The first pins that may expire within `times`: none while expiry is paused.
+/// Returns the first pins whose expiry time is within `times`, or none while expiry is paused.
 ///
-/// The setting comes from the same catalog as the pins, so it holds from the first moment of a restored cluster. Voters
-/// then report no clocks either.
+/// The pause setting is in the same catalog as the pins, so it applies from the first moment of a restored cluster.
+/// While expiry is paused, voters don't report their clocks either.
 fn due_pins(rows: &KeeperCatalog, times: RangeInclusive<u64>, limit: usize) -> Result<Vec<(u64, PinId)>, ReadRowError> {
     let due = rows.expiring(times, limit)?;
     Ok(if due.is_empty() || rows.is_expiry_paused()?.value { Vec::new() } else { due })

@@ -18,7 +18,7 @@ use crate::keeper::scan::page;
 /// A pin is ignored while it waits only for absent blocks, or once it has made no progress for two minutes.
 #[derive(Debug, Default)]
 pub struct IncompletePinGcGuard {
-    /// Locked only outside the runtime.
+    /// The tracked pins. Locked only in blocking work, outside the async runtime.
     pins: Arc<Mutex<IncompletePins>>,
     /// When the bucket last failed. A stalled pin may have been waiting for the links of blocks in the bucket.
     note_cluster_failure: Mutex<Option<Duration>>,
@@ -72,7 +72,8 @@ impl IncompletePinGcGuard {
         *self.note_cluster_failure.lock() = Some(now);
     }
 
-    /// Takes the blocks that pins need out of `garbage`. The rest may be collected at once, unless there is a pause.
+    /// Removes the blocks that incomplete pins need from `garbage`. The rest may be deleted immediately, unless a
+    /// `GcPause` is returned.
     ///
     /// # Errors
     /// The catalog can't be read.
@@ -82,7 +83,7 @@ impl IncompletePinGcGuard {
         garbage: &mut BTreeSet<Multihash>,
     ) -> Result<Option<GcPause>, PinKeeperError> {
         let mut walked = BTreeSet::new();
-        // Further rounds are for the pins that are opened during the walks.
+        // Repeat, to cover the pins that were created while the DAGs were being walked.
         for _ in 0..ROUNDS_MAX {
             if garbage.is_empty() {
                 break;
@@ -158,9 +159,9 @@ struct IncompletePins {
     releasing: BTreeSet<PinId>,
     /// The last pin listed so far. Newer pins sort after it.
     listed: Option<PinId>,
-    /// The position up to which the pin changes have been read.
+    /// The position in the catalog's list of changed pins up to which changes have been read.
     seen: Option<u64>,
-    /// Whether known pins may have changed unnoticed.
+    /// Whether some pin changes were missed, so that all tracked pins must be read again.
     has_missed: bool,
     /// The last pin that was dropped from memory in favour of another.
     forgotten: Option<(PinId, PinProgress)>,
@@ -199,7 +200,7 @@ impl IncompletePins {
         }
     }
 
-    /// The incomplete pins that GC has to respect.
+    /// Returns the incomplete pins that are still making progress, each with the blocks that GC must spare for it.
     fn moving(
         &mut self,
         rows: &KeeperCatalog,
@@ -215,8 +216,8 @@ impl IncompletePins {
             let pin = rows.gradual_pin(&id)?.value;
             self.note(id, pin.as_ref(), now);
             let Some(pin) = pin.filter(|_| self.known.get(&id).is_some_and(counts)) else { continue };
-            // A small MFS change needs no guard, since its import protects its blocks. Such changes may also follow
-            // each other without end.
+            // Skip a small MFS change: its import already protects its blocks, and such changes may follow each other
+            // endlessly.
             let is_small_change = pin.is_mfs_pin() && pin.vertices <= SMALL_CHANGE_MAX;
             if is_small_change || (pin.frontier.lacking <= DAG_NODES_MAX && is_stuck(rows, id, DAG_NODES_MAX)?) {
                 continue;
@@ -244,5 +245,5 @@ const ROUNDS_MAX: usize = 4;
 /// The number of DAG nodes at which the guard starts to protect an MFS pin, such as the copy of a large existing DAG.
 const SMALL_CHANGE_MAX: u64 = 1_000;
 
-/// The most incomplete pins that are remembered.
+/// The maximum number of incomplete pins that are tracked in memory.
 const KNOWN_MAX: usize = 100_000;

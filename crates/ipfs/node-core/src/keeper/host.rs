@@ -28,7 +28,7 @@ pub trait PinKeeperReplica: Send + Sync {
     async fn read_links(&self, dag_node: DagNodeId) -> Result<DagLinks, PinKeeperError>;
 }
 
-/// A running member.
+/// A running member, as the background tasks for pins use it: it can also sleep, commit commands and advance pins.
 #[async_trait]
 pub trait PinKeeperHost: PinKeeperReplica {
     /// Waits, by the clock of [`now`](PinKeeperReplica::now).
@@ -46,15 +46,15 @@ pub trait PinKeeperHost: PinKeeperReplica {
     }
 }
 
-/// The result of some steps of a pin.
+/// The state of a pin after some pinning steps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum PinStepsOutcome {
     /// The pin holds all its blocks.
     Complete,
-    /// Further steps can hold more blocks.
+    /// The pin is incomplete, and further steps can add more blocks to it.
     Partial,
-    /// Only absent blocks are left.
+    /// The pin can't advance, because all blocks that it still needs are absent.
     Lacks,
     /// A block is malformed, or exceeds a limit.
     Unfit,

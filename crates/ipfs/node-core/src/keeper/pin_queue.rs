@@ -47,8 +47,8 @@ impl PinQueue {
         self.queue.insert((now + rest, pin), memory);
     }
 
-    /// Whether the queue is at most half full, so that stuck pins may stay and a scan may add pins. The other half is
-    /// reserved for pins that change.
+    /// Whether the queue is at most half full. Only then may stuck pins stay queued, and a scan add pins. The other
+    /// half is reserved for pins that change.
     pub(crate) fn has_capacity(&self) -> bool {
         self.pins.len() <= PINS_MAX / 2
     }
@@ -60,7 +60,8 @@ impl PinQueue {
 
 const PINS_MAX: usize = 32_768;
 
-/// Limits the rate at which stuck pins are polled. Putting a block changes no pin, so only polling finds the block.
+/// The minimum polling interval of a stuck pin is this time multiplied by the queue's length. Polling is needed because
+/// storing a missing block doesn't count as a change of the pin.
 const TIME_PER_STUCK_PIN: Duration = Duration::from_millis(10);
 
 #[cfg(test)]

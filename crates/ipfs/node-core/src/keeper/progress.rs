@@ -38,12 +38,12 @@ pub(crate) fn is_stuck(rows: &KeeperCatalog, id: PinId, limit: u64) -> Result<bo
     while left > 0 {
         let count = left.min(LIST_LIMIT_MAX);
         let page = rows.lacking(&id, after, count)?.value;
-        // The page omits the blocks that have arrived in the meantime.
+        // A short page means that the pin isn't stuck: the page omits the blocks that have arrived in the meantime.
         if page.items.iter().filter(|missing| missing.lack == MissingDagNodePart::Block).count() < count {
             return Ok(false);
         }
         (left, after) = (left - count, page.next);
     }
-    // A step between the two reads may have found more DAG nodes.
+    // Check that the pin hasn't advanced meanwhile: a pinning step between the reads may have found more DAG nodes.
     Ok(rows.gradual_pin(&id)?.value.is_some_and(|pin| pin.frontier == frontier))
 }

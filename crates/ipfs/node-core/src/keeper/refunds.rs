@@ -7,7 +7,7 @@ use tracing::debug;
 
 use crate::keeper::host::{PinKeeperError, PinKeeperHost, read};
 
-/// Never returns.
+/// Periodically refunds the quota charged for lost uploads. Never returns.
 pub(crate) async fn refund_lost_uploads(host: &dyn PinKeeperHost) {
     loop {
         if let Err(error) = sweep(host).await {

@@ -1,4 +1,4 @@
-//! A pass over all gradual pins, page by page.
+//! A paginated scan of all gradual pins (the pins that are built step by step).
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::{GradualPin, ListedPin, PinCursor, PinId, ReadRowError};

@@ -11,7 +11,7 @@ use crate::keeper::progress::{PinProgress, is_stuck};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PinTask {
-    /// Completes or abandons a pin that no request fills any more.
+    /// Completes or abandons an incomplete pin that no request is working on any more.
     Fill,
     Replace,
     Release,
@@ -36,7 +36,7 @@ pub(crate) struct PinTaskState {
 pub(crate) enum PinTaskNextRun {
     Done,
     After(Duration),
-    /// No sooner than after this time. The pin may never make progress.
+    /// The pin is stuck, and may never make progress. Run again no sooner than after this time.
     Stuck(Duration),
 }
 
@@ -140,7 +140,7 @@ async fn fill(
         }
         PinStepsOutcome::Lacks | PinStepsOutcome::Unfit if !pin.waits_for_blocks() => {
             host.commit(DagCommand::Request(RequestCommand::AbandonPin { pin: id, notes: pin.notes })).await?;
-            // The pin stays if a pin request has joined it in the meantime.
+            // Check again later: the pin isn't abandoned if a pin request has joined it in the meantime.
             PinTaskNextRun::After(LOOK)
         }
         PinStepsOutcome::Lacks => PinTaskNextRun::Stuck(LOOK),
@@ -177,7 +177,7 @@ async fn measure(
     pin: PinId,
     time_max: Duration,
 ) -> Result<PinTaskNextRun, PinKeeperError> {
-    // The blocking work ends when this future is dropped.
+    // The blocking measurement gets only a weak reference, so that it stops when this future is dropped.
     let clock = Arc::new(Arc::clone(host));
     let alive = Arc::downgrade(&clock);
     let deadline = host.now().saturating_add(time_max);
@@ -199,7 +199,8 @@ async fn convert(host: &dyn PinKeeperHost, pin: PinId) -> Result<PinTaskNextRun,
     })
 }
 
-/// Releasing too early is safe: the MFS change only has to retry, and the catalog keeps the pin of the root.
+/// Releases an MFS pin that isn't the current root's and has stopped making progress. Releasing too early is safe: the
+/// MFS change only has to retry, and the catalog keeps the pin of the root.
 async fn drop_leftover(
     host: &dyn PinKeeperHost,
     id: PinId,
@@ -254,6 +255,6 @@ const FILLING_LEFTOVER_TIME: Duration = Duration::from_secs(120);
 /// The number of missing DAG nodes that are checked to see whether a pin can continue.
 const LACKING_MAX: u64 = 100;
 
-/// The pause of a conversion, as a multiple of the duration of its last step. Meanwhile clients write, and slower
-/// members catch up.
+/// The pause between two steps of a pin's conversion, as a multiple of the last step's duration. It lets clients write,
+/// and slower members catch up.
 const PAUSE_PER_STEP: u32 = 3;

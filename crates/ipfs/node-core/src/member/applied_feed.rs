@@ -1,8 +1,10 @@
-//! The ordered feed of applied entries from the state machine to the data plane.
+//! The ordered feed of applied entries from the state machine to the data plane, which replicates and reclaims
+//! payloads.
 //!
-//! Applying an entry and reporting its results are one step, and a view of the rows is opened only between steps: the
-//! result of a row query reflects exactly the entries reported by then. Otherwise a block whose delete is applied but
-//! not yet reported would count as an orphan, and its bytes could be reclaimed while the log still needs them.
+//! Applying an entry and reporting its results are one step, and a view of the catalog is opened only between steps. So
+//! the result of a catalog query reflects exactly the entries reported by then. Otherwise a block whose delete is
+//! applied but not yet reported would count as an orphan, and its bytes could be reclaimed while the log still needs
+//! them.
 
 use blockraft_blocks::Multihash;
 use blockraft_catalog::{CatalogReader, Table};
@@ -14,15 +16,16 @@ use crate::member::payload::BlockPayload;
 use crate::payloads::ExchangeInput;
 use crate::payloads::ticket::CatalogQueryId;
 
-/// The sending end, shared by the apply thread and the tasks that look up rows.
+/// The sending end of the feed, shared by the apply thread and the tasks that look up blocks in the catalog.
 #[derive(Debug)]
 pub struct AppliedEntrySender<P = BlockPayload> {
-    // The lock defines the order: look-up and sending are one step under the lock.
+    // The lock orders the feed: running a step and sending its inputs happen together under the lock.
     inputs: Mutex<mpsc::UnboundedSender<ExchangeInput<P>>>,
 }
 
 impl<P> AppliedEntrySender<P> {
-    /// Creates both ends. The number of queued inputs is limited by how far the apply thread may be ahead of the loop.
+    /// Creates the sender and the receiver. The channel is unbounded, but its length is limited by how far the apply
+    /// thread may be ahead of the receiving loop.
     pub(crate) fn new() -> (Self, mpsc::UnboundedReceiver<ExchangeInput<P>>) {
         let (inputs, told) = mpsc::unbounded_channel();
         (Self { inputs: Mutex::new(inputs) }, told)
@@ -39,10 +42,10 @@ impl<P> AppliedEntrySender<P> {
         value
     }
 
-    /// Responds to the data plane's query for which of `names` have no row, neither in the state nor in a snapshot in
-    /// the other slot.
+    /// Responds to the data plane's query for which of the blocks `names` have no catalog record, neither in the
+    /// current state nor in a snapshot in the catalog's other slot.
     ///
-    /// Entries can be applied during the look-up.
+    /// Entries can be applied during the lookup.
     pub fn check_rows<T: Table>(&self, rows: &CatalogReader<T>, ticket: CatalogQueryId, names: Vec<Multihash>) {
         let row_names = self.in_order(|| (rows.row_names(), Vec::new()));
         let named = row_names.include_many(&names);
@@ -61,8 +64,8 @@ impl<P> AppliedEntrySender<P> {
             }
         };
         // Results of entries applied since the look-up reach the data plane before this response. If an entry since
-        // then created or deleted the row of a block, the data plane has dropped its query for that block. A block that
-        // has become an orphan only since then is checked again before its bytes are reclaimed.
+        // then created or deleted a block's catalog record, the data plane has dropped its query for that block. A
+        // block that has become an orphan only since then is checked again before its bytes are reclaimed.
         self.in_order(|| ((), vec![ExchangeInput::RowsChecked { ticket, absent }]));
     }
 }

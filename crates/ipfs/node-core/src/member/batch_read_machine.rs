@@ -12,14 +12,14 @@ use crate::member::read_machine::{ReadFreshnessBasis, ReplicaView, fresh};
 /// The progress of a batch of reads.
 #[derive(Clone, Debug)]
 pub struct BatchReadMachine {
-    /// The index that must be applied before the first lookup, unless a proof of freshness replaces it.
+    /// The log index that must be applied before the first lookup, unless the replica is already proven to be fresh.
     at_least: LogIndex,
     basis: ReadFreshnessBasis,
     rows: ValueAtLogPosition<Vec<Option<BlockRecord>>>,
     stage: BatchReadStage,
 }
 
-/// The next step.
+/// The next step that the caller of a batch read must perform.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BatchReadStep {
     /// Take a read index, wait until the read index and `at_least` are applied here, then continue with
@@ -28,7 +28,8 @@ pub enum BatchReadStep {
         /// The index that must also be applied here.
         at_least: LogIndex,
     },
-    /// Look up all rows in one consistent view, then call [`looked`](BatchReadMachine::looked).
+    /// Look up the catalog records of all blocks in one consistent view, then call
+    /// [`looked`](BatchReadMachine::looked).
     Look,
     /// The [rows](BatchReadMachine::rows) are final: read the bytes, then call [`finish`](BatchReadMachine::finish), or
     /// respond if the bytes are already read.
@@ -62,11 +63,12 @@ impl BatchReadMachine {
         (Self { at_least, basis, rows, stage: BatchReadStage::Reading }, step)
     }
 
-    /// Reports the rows that the lookup found, in request order.
+    /// Reports the catalog records that the lookup found, in request order.
     pub fn looked(&mut self, rows: ValueAtLogPosition<Vec<Option<BlockRecord>>>) -> BatchReadStep {
         let rests_on_proof = matches!(self.basis, ReadFreshnessBasis::Freshness(_));
         if self.stage == BatchReadStage::Reading && rests_on_proof && !rows.value.iter().all(Option::is_some) {
-            // Absence is reported only after a read index that is younger than the request.
+            // A block is missing from the local catalog. Confirm that with a read index taken after the request began,
+            // before reporting it as absent.
             self.basis = ReadFreshnessBasis::Sufficient;
             return BatchReadStep::CatchUp { at_least: self.at_least };
         }
@@ -85,7 +87,8 @@ impl BatchReadMachine {
         self.stage = BatchReadStage::Finishing;
         let is_founded = match self.basis {
             ReadFreshnessBasis::Sufficient => true,
-            // A block that vanished meanwhile may have been put again before the request: only a read index can tell.
+            // The freshness proof isn't enough if a block vanished: it may have been put again before the request,
+            // which only a read index can show.
             ReadFreshnessBasis::Freshness(proof) => !lacks && replica_view.freshness.holds(proof, replica_view.now),
         };
         if !is_founded {
@@ -96,7 +99,7 @@ impl BatchReadMachine {
         if lacks { BatchReadStep::Look } else { BatchReadStep::Stand }
     }
 
-    /// The rows of the last lookup, in request order.
+    /// The catalog records from the last lookup, in request order.
     #[must_use]
     pub fn rows(&self) -> &[Option<BlockRecord>] {
         &self.rows.value

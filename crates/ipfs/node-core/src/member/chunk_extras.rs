@@ -1,5 +1,5 @@
-//! The content of a snapshot chunk besides its rows: the client tables (sessions and imports), and the records of
-//! gradual pins.
+//! The content of a snapshot chunk besides its block records: the client tables (sessions and imports), and the records
+//! of gradual pins.
 //!
 //! ```text
 //!  the tables alone, if the chunk has no records
@@ -10,7 +10,7 @@ use blockraft_catalog::record::DecodeRecordError;
 use blockraft_catalog::{Clients, PinRecord};
 use bytes::{Buf, Bytes};
 
-/// The parts of a chunk besides rows.
+/// The parts of a snapshot chunk other than its block records.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SnapshotChunkExtras {
     /// The [encoded](Clients::encode) sessions and imports of clients, in the last chunk; empty without any.
@@ -20,7 +20,7 @@ pub(crate) struct SnapshotChunkExtras {
 }
 
 impl SnapshotChunkExtras {
-    /// The bytes for a chunk; empty without any content.
+    /// Encodes these parts for a snapshot chunk. The result is empty if there is nothing to encode.
     pub(crate) fn encode(&self) -> Bytes {
         let Self { clients, records } = self;
         if records.is_empty() {
@@ -69,7 +69,8 @@ fn take_with_length(rest: &mut Bytes) -> Result<Bytes, DecodeRecordError> {
     Ok(rest.split_to(length))
 }
 
-/// An encoding with only the client tables begins with their own version, 1 or 2.
+/// The first byte of an encoding that includes pin records. An encoding with only the client tables begins with their
+/// own version, 1 or 2.
 const RECORDS_VERSION: u8 = 3;
 
 #[cfg(test)]

@@ -61,29 +61,29 @@ pub struct MemberComponents<P = BlockPayload> {
     pub log: LogState,
     /// The configuration in force at the catalog's position, and the index of its entry.
     pub membership: (LogIndex, Membership),
-    /// The size of the entry bodies in the log, in pieces that are each identified by their last entry, for
-    /// [`Replica::found`](blockraft_driver::Replica::found).
+    /// The sizes of the entry bodies in the log, summed over ranges of entries, each with the index of its last entry.
+    /// For [`Replica::found`](blockraft_driver::Replica::found).
     pub log_sizes: Vec<(LogIndex, u64)>,
-    /// Rebuilds a snapshot beside the catalog's state.
+    /// Imports a received snapshot next to the catalog's current state.
     pub importer: SnapshotImporter<Arc<dyn Table>>,
     /// Applies committed entries.
     pub machine: CatalogMachine<P>,
-    /// The data plane at the replica's gate.
+    /// The gate through which the data plane decides which entries the replica may append.
     pub gate: DataPlaneAppendGate<P>,
     /// Reads the catalog.
     pub rows: CatalogReader<Arc<dyn Table>>,
     /// Inlined blocks that are applied and not yet in the block store.
     pub inline: Arc<PendingInlineBlocks>,
-    /// Responds to the data plane's row queries, in order with the results of applied entries.
+    /// Responds to the data plane's catalog queries, in order with the results of applied entries.
     pub told: Arc<AppliedEntrySender<P>>,
-    /// Inputs for the data plane: the results of applied entries, and responses to row queries.
+    /// Inputs for the data plane: the results of applied entries, and responses to its catalog queries.
     pub machine_inputs: mpsc::UnboundedReceiver<ExchangeInput<P>>,
     /// Effects that the data plane requests.
     pub effects: mpsc::UnboundedReceiver<ExchangeEffect<P>>,
     /// The status of the data plane, a few ticks old.
     pub exchange_status: watch::Receiver<ExchangeStatus>,
-    /// The blocks that the log names without containing their bytes. A missing copy in the store is damage, and is
-    /// repaired by name.
+    /// The blocks that log entries reference by hash without containing their bytes. If the block store lacks one, that
+    /// is damage, and the block is repaired by its hash.
     pub named: Vec<ReferencedBlock>,
     /// Whether blocks of the catalog may be missing from the block store: the lost tail of the log may have held the
     /// only copy of inlined blocks. A node ignores this, since it searches for missing blocks at every start.
@@ -101,7 +101,8 @@ impl MemberComponents {
 }
 
 impl<P: MemberPayload> MemberComponents<P> {
-    /// Reads the whole log, so that no block named in it can be reclaimed, and checks that log and catalog match.
+    /// Builds the components. Reads the whole log, so that no block that it references can be reclaimed, and checks
+    /// that log and catalog match.
     ///
     /// Waits only for the block store.
     ///
@@ -117,14 +118,15 @@ impl<P: MemberPayload> MemberComponents<P> {
         let applied = catalog.state().position.index;
         let anchor = Anchor { position: catalog.state().position, chain: catalog.state().chain };
         lost_tail::examine(identity.node, &remains, &catalog, genesis)?;
-        // Entries dropped by a reset may hold the only copy of inlined blocks.
+        // Save the inlined blocks first: if the log is reset below, the dropped entries may hold their only copy.
         let mut rescued = Vec::new();
         if let Some(LostLogTail { term, index }) = remains.lost_tail {
             warn!(last = %remains.last.position, lost = index.0, term = term.0, "recovering_lost_tail");
             let store = InlinedBlockSource { reader: log.reader(), group, blocks };
             rescued = store.inlined(&remains, applied).await.map_err(|source| StartError::ReadLog { group, source })?;
         }
-        // Consensus refuses to start with a log that ends before the applied position, unless the cause is known.
+        // Raft refuses to start with a log that ends before the applied position. Reconcile such a log only if the
+        // cause is known: an installed snapshot, or a lost log tail.
         let may_be_behind = catalog.is_installed() || remains.lost_tail.is_some();
         if may_be_behind && reconcile(log, group, anchor).map_err(StartError::Reconcile)? == ReconciledLogState::Reset {
             info!(applied = %anchor.position, "log_begins_after_catalog");

@@ -25,7 +25,7 @@ pub struct Identity {
 pub struct NodeConfig {
     /// The identity of the node.
     pub identity: Identity,
-    /// The group, the same on every member.
+    /// The id of the Raft group. It must be the same on every member.
     pub group: GroupId,
     /// The initial members of the group. They are the same on every node, and never change.
     pub genesis: Membership,
@@ -33,14 +33,14 @@ pub struct NodeConfig {
     pub origin: Origin,
     /// The seed for the election timeouts. Use a different seed for every node and every start.
     pub seed: u64,
-    /// The settings of consensus and of its loop.
+    /// The settings of Raft and of the driver's event loop.
     pub driver: DriverConfig,
-    /// The limits of the data plane; `None` for the defaults that match the driver's tick.
+    /// The limits of payload replication; `None` selects defaults that match the driver's tick interval.
     pub exchange: Option<crate::payloads::PayloadExchangeConfig>,
     /// The limits for requests.
     pub limits: NodeLimits,
-    /// The high-water marks of the other members from the previous run: the last value of `Node::witness` in
-    /// `blockraft-node`.
+    /// How far each other member is known to have got, as saved by the previous run: the last value of `Node::witness`
+    /// in `blockraft-node`. Used to detect a member whose disks were rolled back.
     pub witness: HighWaterMarks,
 }
 
@@ -58,12 +58,13 @@ pub enum Origin {
 pub struct NodeLimits {
     /// The longest block accepted from clients. The limit does not apply to blocks from other members.
     pub blocks: BlockLimits,
-    /// The longest block that is inlined in the log entry, in bytes: one sync instead of two. Default 4 KiB, at most 64
-    /// KiB: higher values count as 64 KiB.
+    /// The maximum size in bytes of a block that is inlined in its log entry, so that its put needs one disk sync
+    /// instead of two. Default 4 KiB. Values above 64 KiB are treated as 64 KiB.
     pub inline_bytes_max: u32,
-    /// The most bytes of blocks in concurrent puts through this node; further puts wait. Default 48 MiB.
+    /// The maximum total size in bytes of the blocks in concurrent puts through this node; further puts wait. Default
+    /// 48 MiB.
     pub put_bytes_max: u32,
-    /// The most concurrent puts and deletes through this node; further requests wait. Default 2,048.
+    /// The maximum number of concurrent puts and deletes through this node; further requests wait. Default 2,048.
     pub puts_max: usize,
     /// How long a request is retried before it fails. Default 10 s.
     pub request_timeout: Duration,
@@ -74,7 +75,7 @@ pub struct NodeLimits {
 }
 
 impl NodeConfig {
-    /// The defaults for a member of a group with the initial members `genesis`.
+    /// Creates the default configuration for a member of a group whose initial members are `genesis`.
     #[must_use]
     pub fn new(identity: Identity, genesis: Membership) -> Self {
         Self {
@@ -104,9 +105,9 @@ impl Default for NodeLimits {
     }
 }
 
-/// A different seed for every node and every start. Nodes with the same seed draw the same election timeouts, campaign
-/// at the same moments and split every vote. The id is therefore mixed in so that no simple pattern of boot nonces
-/// cancels it out.
+/// Derives an election timeout seed that differs for every node and every start. Nodes with the same seed draw the same
+/// election timeouts, campaign at the same moments and split every vote. The id is therefore mixed in so that no simple
+/// pattern of boot nonces cancels it out.
 const fn seed(node: NodeId, boot: BootNonce) -> u64 {
     // The finaliser of SplitMix64 (Steele, Lea and Flood 2014).
     let mut mixed = node.0.wrapping_mul(0x9e37_79b9_7f4a_7c15);

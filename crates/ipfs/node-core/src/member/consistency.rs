@@ -4,11 +4,11 @@ use blockraft_types::{LogIndex, Position};
 
 /// What a read guarantees about the *presence* of a block.
 ///
-/// The bytes are never in doubt: the name of a block is their hash.
+/// The block's content is correct at every level, because a block is addressed by its hash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Consistency {
-    /// The applied state of this replica, however old, without waiting for another node. The position of the response
-    /// shows its age.
+    /// Reads this replica's applied state, however old, without waiting for another node. The log position in the
+    /// response shows how old the state is.
     Local,
     /// A present block may be stale only with respect to recent deletes, and absence is never stale. The default.
     ///
@@ -17,16 +17,17 @@ pub enum Consistency {
     /// acknowledged before that time, even on a node that was paused in between or is partitioned without knowing.
     /// "Absent" is returned only after a read index taken for this request was applied here.
     Confirmed {
-        /// The oldest acceptable position: pass the position of your last response, from any node.
+        /// The oldest log position that the read may reflect. Pass the position of the last response that you got from
+        /// any node.
         at_least: Position,
     },
-    /// The state at a moment between request and response: always takes a read index first.
+    /// Reads the state as of some moment between request and response. Always obtains a read index first.
     Linearizable,
 }
 
 impl Consistency {
-    /// The index that must be applied here, besides a read index younger than the request, before a batch of blocks is
-    /// looked up; `None` if any applied state will do.
+    /// Returns the log index that this node must apply before it looks up a batch of blocks, in addition to a read
+    /// index obtained after the request arrived. `None` if any applied state will do.
     #[must_use]
     pub fn must_apply(self) -> Option<LogIndex> {
         match self {

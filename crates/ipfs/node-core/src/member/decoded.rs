@@ -1,4 +1,4 @@
-//! A cache of decoded entry bodies, shared by the gate, the data plane and the catalog.
+//! A cache of decoded entry bodies, shared by the append gate, payload replication and the catalog.
 //!
 //! A body is decoded on arrival or before the proposal, so that the consensus loop with its heartbeats needn't do the
 //! work. Bodies read from the log after a restart are decoded at their first use.
@@ -22,9 +22,9 @@ use crate::payloads::BlockDescriptor;
 #[derive(Debug)]
 pub struct DecodedEntryBody {
     requests: Result<Vec<Request>, DecodeBatchError>,
-    /// The inlined blocks, except those that were found to have another hash.
+    /// The inlined blocks, except those whose bytes were found not to match their multihash.
     inlined: Vec<VouchedBlock>,
-    /// The number of all inlined blocks.
+    /// The number of inlined blocks, including those that don't match their multihash.
     inlined_count: usize,
 }
 
@@ -40,7 +40,7 @@ pub struct DecodedEntryCache {
 struct DecodedEntryCacheState {
     /// The bodies with their sizes in bytes.
     bodies: HashMap<BodyDigest, (Arc<DecodedEntryBody>, usize)>,
-    /// The oldest digests first. Some of the bodies are already removed.
+    /// The digests in insertion order, for eviction. May include digests whose bodies were already removed.
     order: VecDeque<BodyDigest>,
     bytes: usize,
 }
@@ -61,7 +61,8 @@ impl DecodedEntryBody {
         let requests = batch::decode(body);
         let inlined = requests.iter().flatten().filter_map(inlined_in);
         let inlined: Vec<_> = inlined.map(|(name, bytes)| VouchedBlock::under_other_checksum(name, bytes)).collect();
-        // The digest is checked last, so that it also vouches for the checksums.
+        // Check the digest only after the blocks' checksums were computed above: a match then proves that they were
+        // computed from intact bytes.
         (BodyDigest::of(body) == digest).then_some(Self { requests, inlined_count: inlined.len(), inlined })
     }
 
@@ -78,7 +79,7 @@ impl DecodedEntryBody {
 
     /// Decodes the body of `entry`.
     ///
-    /// Raft's own entries have no commands.
+    /// Blank and membership entries decode to an empty command list.
     #[must_use]
     pub fn of(entry: &Entry) -> Self {
         match entry.head.kind {
@@ -97,7 +98,7 @@ impl DecodedEntryBody {
         self.requests.as_deref().ok()
     }
 
-    /// The inlined blocks, except those that were found to have another hash.
+    /// Returns the inlined blocks, except those whose bytes were found not to match their multihash.
     #[must_use]
     pub fn inlined(&self) -> &[VouchedBlock] {
         &self.inlined
@@ -115,12 +116,12 @@ impl DecodedEntryBody {
         self.inlined.len() == self.inlined_count
     }
 
-    /// All blocks named by puts, inlined or not.
+    /// Returns the blocks of all put commands in the body, inlined or not.
     pub fn named(&self) -> impl Iterator<Item = BlockDescriptor> + '_ {
         self.puts().map(|(named, _)| named)
     }
 
-    /// The blocks named by puts without inlined bytes.
+    /// Returns the blocks of the put commands whose bytes are not inlined in the body.
     pub fn beside(&self) -> impl Iterator<Item = BlockDescriptor> + '_ {
         self.puts().filter(|(_, rides)| !rides).map(|(named, _)| named)
     }
@@ -136,14 +137,16 @@ impl DecodedEntryBody {
 }
 
 impl DecodedEntryCache {
-    /// Decodes a body and hashes its inlined blocks: before a proposal, or if the leader's hash can't be trusted.
+    /// Decodes and caches a body, hashing its inlined blocks. Used before a proposal, or if the leader's verification
+    /// can't be relied on.
     pub fn decode(&self, body: &Bytes) -> Arc<DecodedEntryBody> {
         self.keep(BodyDigest::of(body), body)
     }
 
     /// As [`decode`](Self::decode), but hashes nothing if the body inlines exactly the `hashed` blocks, in their order.
     pub fn decode_own(&self, body: &Bytes, hashed: &[Block]) -> Arc<DecodedEntryBody> {
-        // The digest comes first: if the blocks match afterwards, it is the digest of the hashed bytes.
+        // Compute the digest before comparing the blocks: if they still match afterwards, the digest covers the
+        // verified bytes.
         let digest = BodyDigest::of(body);
         match DecodedEntryBody::of_hashed(body, hashed) {
             Some(decoded) => self.add(digest, decoded, body),
@@ -152,7 +155,7 @@ impl DecodedEntryCache {
     }
 
     /// Decodes the body of an entry from a leader, without hashing the inlined blocks. Ignores a body that doesn't
-    /// match its head.
+    /// match the digest in `head`.
     pub fn receive(&self, head: &EntryMetadata, body: &Bytes) {
         let is_known = self.kept().bodies.contains_key(&head.body_digest);
         if head.kind == EntryKind::Command
@@ -163,9 +166,9 @@ impl DecodedEntryCache {
         }
     }
 
-    /// Returns the decoded body of an entry that will be needed again.
+    /// Returns the decoded body of `entry`, and keeps it in the cache for later use.
     ///
-    /// The body must match the head of the entry.
+    /// The entry's body must match the digest in its header.
     #[must_use]
     pub fn of(&self, entry: &Entry) -> Arc<DecodedEntryBody> {
         match entry.head.kind {
@@ -185,7 +188,7 @@ impl DecodedEntryCache {
         if let Some((decoded, _)) = self.kept().bodies.get(&digest) {
             return Arc::clone(decoded);
         }
-        // The lock is released meanwhile. If two threads decode the same body, both results are right.
+        // Decode without holding the lock. Two threads may decode the same body, which is harmless.
         self.add(digest, DecodedEntryBody::new(body), body)
     }
 
@@ -197,7 +200,7 @@ impl DecodedEntryCache {
     }
 
     fn kept(&self) -> MutexGuard<'_, DecodedEntryCacheState> {
-        // The fields change together, in statements that can't panic.
+        // This mutex needs no poisoning: the cache's fields are updated together, in statements that can't panic.
         self.kept.lock()
     }
 }
@@ -219,7 +222,8 @@ impl DecodedEntryCacheState {
     fn remove(&mut self, digest: &BodyDigest) -> Option<Arc<DecodedEntryBody>> {
         let (decoded, bytes) = self.bodies.remove(digest)?;
         self.bytes -= bytes;
-        // Entries are applied roughly in the order of their arrival.
+        // Drop the digests of removed bodies from the front of the queue. That keeps the queue short, because entries
+        // are applied roughly in arrival order.
         while self.order.front().is_some_and(|oldest| !self.bodies.contains_key(oldest)) {
             self.order.pop_front();
         }
@@ -227,7 +231,7 @@ impl DecodedEntryCacheState {
     }
 }
 
-/// The name and bytes of the block that a command inlines.
+/// Returns the multihash and bytes of the block that a command inlines, if any.
 fn inlined_in(request: &Request) -> Option<(Multihash, Bytes)> {
     match &request.command {
         AnyCommand::Basic(Command::Put { multihash, inline: Some(bytes), .. }) => Some((*multihash, bytes.clone())),
@@ -235,7 +239,8 @@ fn inlined_in(request: &Request) -> Option<(Multihash, Bytes)> {
     }
 }
 
-/// The most bytes of cached bodies: several times the volume in flight between a leader and its followers.
+/// The maximum total size of the cached bodies, in bytes: several times the volume in flight between a leader and its
+/// followers.
 const KEPT_BYTES_MAX: usize = 32 << 20;
 
 #[cfg(test)]

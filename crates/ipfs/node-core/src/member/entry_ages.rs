@@ -33,7 +33,7 @@ impl EntryAges {
         }
     }
 
-    /// The first entry that may be younger than `age`: all entries before are older.
+    /// Returns the index of the first entry that may be younger than `age`. All earlier entries are at least that old.
     #[must_use]
     pub fn older_than(&self, now: MonotonicTime, age: Duration) -> LogIndex {
         let old = self.notes.iter().rev().find(|(noted, _)| age <= now.0.saturating_sub(noted.0));
@@ -41,7 +41,7 @@ impl EntryAges {
     }
 }
 
-/// The number of samples per `age`. An entry is recognised as old at most one such interval late.
+/// The number of samples taken per `age`. An entry is therefore recognised as old at most `age` / 32 late.
 const NOTES_PER_AGE: u32 = 32;
 
 #[cfg(test)]

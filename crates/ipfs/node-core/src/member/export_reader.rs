@@ -1,8 +1,9 @@
 //! Reads a snapshot export chunk by chunk.
 //!
-//! A receiver asks for the rows after a block name. That protocol can't address the records of gradual pins, so each
-//! chunk carries a proportional share of them: with a third of the rows, a third of the records has been sent. Records
-//! that don't fit follow in further chunks, which are linked by marker rows.
+//! A snapshot has one row per block, and a receiver requests the rows that follow a given multihash. That protocol
+//! can't address pin records (the state of pins that are built in several steps), so each chunk includes a proportional
+//! share of them: once a third of the rows has been sent, so has a third of the pin records. Pin records that don't fit
+//! follow in further chunks, which are linked by marker rows.
 
 use std::collections::VecDeque;
 
@@ -20,27 +21,27 @@ use crate::payloads::{ChunkContinuation, SnapshotChunk};
 #[derive(Debug)]
 pub struct SnapshotExportReader<'a> {
     export: &'a CatalogExport<'a>,
-    /// The number of records of gradual pins.
+    /// The total number of pin records in the export.
     records: u64,
-    /// Where the last chunks ended: a receiver may ask for a lost chunk again.
+    /// The end positions of the most recent chunks, kept because a receiver may request a lost chunk again.
     ends: VecDeque<ChunkBoundary>,
 }
 
 /// The position between two chunks.
 #[derive(Clone, Debug, Default)]
 struct ChunkBoundary {
-    /// The last row.
+    /// The multihash of the last row before the boundary.
     after: Option<Multihash>,
-    /// The number of rows so far.
+    /// The number of block rows before the boundary.
     rows: u64,
-    /// The number of records so far.
+    /// The number of pin records before the boundary.
     records: u64,
-    /// The name of the last record.
+    /// The name of the last pin record before the boundary.
     record: Option<Bytes>,
 }
 
 impl<'a> SnapshotExportReader<'a> {
-    /// A reader at the first row.
+    /// Creates a reader positioned at the start of the export.
     ///
     /// # Errors
     /// The table is damaged or can't be read.
@@ -48,7 +49,8 @@ impl<'a> SnapshotExportReader<'a> {
         Ok(Self { export, records: export.pin_records()?, ends: VecDeque::new() })
     }
 
-    /// The chunk with the rows that follow `after`; `None` if the reader has forgotten that position.
+    /// Reads the chunk that starts after the multihash `after`; `None` if the reader no longer remembers that chunk
+    /// boundary.
     ///
     /// Chunks are read in order, and the last ones may be read again.
     ///
@@ -72,7 +74,7 @@ impl<'a> SnapshotExportReader<'a> {
         let records_left = self.records.saturating_sub(begin.records);
         let rows_max = match records_left {
             0 => rows_max,
-            // Send fewer rows if their share of the records would be too large.
+            // Send fewer block rows if their proportional share of the pin records would exceed `RECORDS_MAX`.
             _ => rows_max.min(usize::try_from(RECORDS_MAX * rows_left / records_left).unwrap_or(rows_max)).max(1),
         };
         let mut chunk = chunk_of(after, self.export.rows(after, rows_max)?, payload_bytes_max);
@@ -103,7 +105,8 @@ impl<'a> SnapshotExportReader<'a> {
         Ok(Some(chunk))
     }
 
-    /// The first `count` records that follow the record `after`; fewer, with [`ChunkContinuation::More`], if they don't fit.
+    /// Reads the `count` pin records that follow the record `after`. Returns fewer, with [`ChunkContinuation::More`],
+    /// if they don't fit in one chunk.
     fn records(
         &self,
         mut after: Option<Bytes>,
@@ -129,7 +132,7 @@ impl<'a> SnapshotExportReader<'a> {
     }
 }
 
-/// The most records in a chunk with several rows.
+/// The maximum number of pin records in a chunk that has more than one block row.
 const RECORDS_MAX: u64 = 8_192;
 
 /// Once a chunk has this many bytes of records, no further page of records is added. A page has the same limit, so a

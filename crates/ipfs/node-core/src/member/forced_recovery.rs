@@ -1,8 +1,9 @@
-//! Forced recovery: a stopped member continues its group alone.
+//! Forced recovery: turns a stopped member into the only member of its group.
 //!
 //! The [algorithm] documents the entries appended to the log, their safety, and the possible losses. This module first
-//! reconciles log and catalog, as at a start. The catalog may know the configuration that the log has compacted. The
-//! catalog may also be ahead of the log, if the end of the log is lost or if a crash prevented the reset of the log.
+//! reconciles log and catalog, as at a start. The catalog may have a membership whose entry was compacted out of the
+//! log. The catalog may also be ahead of the log, if the end of the log is lost or if a crash prevented the reset of
+//! the log.
 //!
 //! After the recovery the member starts normally. The high-water marks that peers remember are from lower terms, so the
 //! member passes the rollback check.
@@ -41,7 +42,7 @@ pub struct StoppedMember<'a> {
     pub table: Arc<dyn Table>,
 }
 
-/// Why a survey of the disks failed.
+/// Why inspecting a stopped member's log and catalog failed.
 ///
 /// No data was changed.
 #[derive(Debug, Error)]
@@ -65,10 +66,10 @@ pub enum RecoverError {
     /// The node never ran, so no data exists to continue from.
     #[error("the node has no log of group {group}: it has never run")]
     NeverRan {
-        /// The group.
+        /// The group whose log is missing.
         group: GroupId,
     },
-    /// The survey of the disks failed.
+    /// Inspecting the member's log and catalog failed.
     #[error(transparent)]
     Survey(#[from] DiskInspectionError),
     /// The recovery is not allowed, or not necessary. No data was changed.
@@ -83,10 +84,11 @@ pub enum RecoverError {
     /// The log couldn't be reset to the catalog's position.
     #[error("resetting the log to the catalog's last applied entry")]
     Reconcile(#[source] LogStateAlignmentError),
-    /// Log and catalog don't match, and the node couldn't start afterwards either. The log is unchanged.
+    /// The log and the catalog are inconsistent, so the node couldn't start even after a recovery. The log is
+    /// unchanged.
     #[error("the log and the catalog are inconsistent")]
     Restore(#[source] RestoreFailure),
-    /// The log couldn't be written. Repeat the call to find out whether the entry is there.
+    /// The recovery entry couldn't be written to the log, and may or may not be durable. Repeat the call to find out.
     #[error("writing the log")]
     Append(#[source] PersistError),
 }
@@ -115,7 +117,8 @@ impl StoppedMember<'_> {
         Ok(Anchor { position: catalog.state().position, chain: catalog.state().chain })
     }
 
-    /// Continues the group with this member alone, after an operator confirmed that `lost` never come back.
+    /// Makes this member the only member of its group, after an operator has confirmed that the nodes in `lost` will
+    /// never return.
     ///
     /// The result is durable when the call returns. Repeating the call is safe, also after a power cut or a cancelled
     /// call. Returns the executed plan, or [`ForcedRecoveryPlan::AlreadySo`].
@@ -130,11 +133,12 @@ impl StoppedMember<'_> {
         lost: &BTreeSet<NodeId>,
     ) -> Result<ForcedRecoveryPlan, RecoverError> {
         let group = self.group;
-        // A refusal leaves the log unchanged.
+        // Check that the recovery is allowed before writing anything, so that a refusal leaves the log unchanged.
         let found = self.look(load(log, group)?)?;
         found.remnant(self).plan(lost)?;
         if found.installed || found.log.lost_tail.is_some() {
-            // Entries dropped by a reset may hold the only copy of inlined blocks.
+            // Copy inlined blocks to the block store first: resetting the log drops entries that may hold their only
+            // copy.
             let unstored = InlinedBlockSource { reader: log.reader(), group, blocks };
             let applied = found.applied.position.index;
             let riding = unstored.inlined(&found.log, applied).await.map_err(RecoverError::ReadLog)?;
@@ -196,7 +200,7 @@ impl StoredState {
         )
     }
 
-    /// Whether the member could start from this state.
+    /// Checks that Raft could start from this log and catalog.
     fn check(&self, of: &StoppedMember<'_>, log: &dyn LogStore) -> Result<(), RestoreFailure> {
         let (membership_index, membership) = self.membership.clone();
         let node = of.node;

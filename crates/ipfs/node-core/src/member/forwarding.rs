@@ -21,14 +21,14 @@ pub enum BatchOutcome {
     },
     /// The batch is in no log and never will be.
     NotProposed {
-        /// The reason.
+        /// Why the batch was rejected.
         reason: ProposalRejection,
         /// The leader, as far as the refusing node knows.
         leader: Option<NodeId>,
     },
     /// The batch may or may not be committed.
     Unknown {
-        /// The reason.
+        /// Why the outcome is unknown.
         reason: &'static str,
     },
 }
@@ -81,7 +81,7 @@ impl BatchOutcome {
         }
     }
 
-    /// The leader's response to a forwarded batch.
+    /// Converts this outcome into the leader's response to a forwarded batch.
     #[must_use]
     pub fn into_reply(self) -> ForwardResult {
         match self {
@@ -93,7 +93,7 @@ impl BatchOutcome {
         }
     }
 
-    /// The outcome of one command of the batch, by its index from 0.
+    /// Returns the outcome of the command at zero-based index `number` in the batch.
     #[must_use]
     pub fn of_command(&self, number: u32) -> CommandOutcome {
         match self {

@@ -25,23 +25,25 @@ pub struct MonotonicTime(pub Duration);
 pub struct ReadFreshness {
     /// The lifetime of a proof.
     lifetime: Duration,
-    /// The request time of the newest read index that is confirmed and applied here. `None` after a start: a restart
-    /// must not take a node back in time.
+    /// When the newest read index that is confirmed and applied on this node was requested. `None` after startup, so
+    /// that a restarted node must catch up before it serves state that may be older than what it served before.
     proven: Mutex<Option<MonotonicTime>>,
-    /// The highest index in any response of the node, including writes that the leader applied before the node did.
+    /// The highest log index in any response that this node has returned. It may be ahead of the local catalog, because
+    /// a write is acknowledged once the leader has applied it.
     returned: AtomicU64,
 }
 
-/// A proof that the replica held every write acknowledged before the time of the request.
+/// A proof that the replica has applied every write that was acknowledged before the time `asked`, when a read index
+/// was requested.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FreshnessProof {
     asked: MonotonicTime,
 }
 
 impl ReadFreshness {
-    /// Creates a state without a proof.
+    /// Creates the initial state, which has no freshness proof.
     ///
-    /// `election_timeout` is the shortest timeout.
+    /// `election_timeout` is the minimum election timeout, and becomes the lifetime of each proof.
     #[must_use]
     pub const fn new(election_timeout: Duration) -> Self {
         Self { lifetime: election_timeout, proven: Mutex::new(None), returned: AtomicU64::new(0) }
@@ -62,7 +64,7 @@ impl ReadFreshness {
 
     /// Whether `proof` itself is still valid at `now`.
     ///
-    /// A newer proof doesn't cover earlier catalog lookups.
+    /// Newer proofs are ignored, because they don't cover a catalog lookup that was made before them.
     #[must_use]
     pub fn holds(&self, proof: FreshnessProof, now: MonotonicTime) -> bool {
         now.0.saturating_sub(proof.asked.0) < self.lifetime
@@ -80,7 +82,7 @@ impl ReadFreshness {
     }
 
     fn proven(&self) -> MutexGuard<'_, Option<MonotonicTime>> {
-        // The value is valid between any two statements.
+        // This mutex needs no poisoning: a panic can't leave the timestamp half updated.
         self.proven.lock()
     }
 }

@@ -1,8 +1,8 @@
-//! The driver's gate between the log and the data plane.
+//! The append gate, which keeps an entry out of the Raft log until its payloads are stored on this node.
 //!
-//! The gate asks the data plane which entries may enter the log, and reports changes of the log to the data plane. The
-//! gate lives in the driver's loop, so that one owner serialises reserve, put and reclaim of each block with the steps
-//! of consensus. The gate does no I/O: requests of the data plane leave through a channel.
+//! The gate asks the data plane (`PayloadExchange`) which entries may be appended, and reports log changes to it. The
+//! gate runs in the driver's loop, so that reserving, putting and reclaiming a block are serialised with the Raft
+//! steps. It does no I/O: the data plane's I/O requests are sent to a channel.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use crate::payloads::effect::ProposalRefusal;
 use crate::payloads::payload::{BlockDescriptor, EntryBlocks};
 use crate::payloads::{ExchangeEffect, ExchangeInput, PayloadExchange, SnapshotManifest};
 
-/// The implementation of the driver's gate by the data plane.
+/// Implements the driver's `AppendGate` on top of `PayloadExchange`, the data plane that replicates payloads.
 ///
 /// `P` is the data plane's handle for a block.
 #[derive(Debug)]
@@ -33,28 +33,29 @@ pub struct DataPlaneAppendGate<P = BlockPayload> {
     inline: Arc<PendingInlineBlocks>,
     effects: mpsc::UnboundedSender<ExchangeEffect<P>>,
     status: watch::Sender<crate::payloads::ExchangeStatus>,
-    /// Entries in the log that aren't known to be durable: the data plane needs positions, but the driver reports
-    /// indexes.
+    /// The positions of appended entries that aren't known to be durable yet. Used to translate the indexes that the
+    /// driver reports as durable into the positions that the data plane needs.
     unpersisted: VecDeque<Position>,
-    /// Changes that arose outside of `handle` and `tick`; the next call returns them.
+    /// Updates for the driver that arose outside `handle` and `tick`. The next call of either returns them.
     pending: AppendGateUpdates,
-    /// The last entry whose results the data plane has received. The apply thread notifies the driver through a
-    /// separate and possibly faster channel.
+    /// The last entry that was reported to the data plane as applied. The driver may be ahead, because the apply thread
+    /// notifies it through a separate channel.
     told: LogIndex,
     ticks: u64,
     /// The tick since which the store has been full.
     full_since: Option<u64>,
-    /// If the store was full: the tick at which an event reports that it has free space again.
+    /// The tick at which `block_store_has_room` is logged, unless the store fills up again. `None` if the store wasn't
+    /// full recently.
     full_until: Option<u64>,
     /// Whether entries wait because the store has no space for their inlined blocks.
     holds_inlined: bool,
-    /// Whether an event has reported that the current snapshot doesn't fit in the store.
+    /// Whether `snapshot_lacks_room` has already been logged for the snapshot that doesn't fit in the store.
     is_too_small: bool,
     bodies: Arc<DecodedEntryCache>,
 }
 
 impl<P: MemberPayload> DataPlaneAppendGate<P> {
-    /// The gate of a data plane that has replayed the log and knows the results up to `applied`.
+    /// Creates the gate. `exchange` must have replayed the log, and know the results of all entries up to `applied`.
     pub(crate) fn new(
         exchange: PayloadExchange<P>,
         applied: LogIndex,
@@ -125,11 +126,13 @@ impl<P: MemberPayload> DataPlaneAppendGate<P> {
     }
 
     fn drain(&mut self) {
-        // After the node has stopped, effects are no longer performed; the loop is about to end too.
+        // Ignore send errors: the channel closes only when the node stops, and then the driver's loop is about to end
+        // too.
         Self::drain_to(&mut self.exchange, &mut self.pending, |effect| drop(self.effects.send(effect)));
     }
 
-    /// Forwards the effects of the data plane, and keeps the changes for the driver.
+    /// Drains the data plane's effects: those meant for the driver are collected in `pending`, and the others are
+    /// passed to `perform`.
     fn drain_to(
         exchange: &mut PayloadExchange<P>,
         pending: &mut AppendGateUpdates,
@@ -153,8 +156,8 @@ impl<P: MemberPayload> DataPlaneAppendGate<P> {
         self.drain();
     }
 
-    /// Logs once when the store becomes full, and once when it has free space again. Then waiting entries are checked
-    /// again.
+    /// Tracks whether the block store is full. Logs once when it fills up and once when it has free space again, and
+    /// has the driver recheck entries that were waiting for space.
     fn monitor_capacity(&mut self) {
         self.exchange
             .monitor_capacity(|bytes| P::try_from(VouchedBlock::from(Block::hash(HashCode::Blake3, bytes))).ok());
@@ -180,13 +183,14 @@ impl<P: MemberPayload> DataPlaneAppendGate<P> {
         }
     }
 
-    /// An entry waits for these blocks. An earlier entry may have inlined one, whose write to the store is held back.
+    /// Marks blocks that an entry is waiting for as urgent. An earlier entry may have inlined one of them, and that
+    /// block's write to the store must not be delayed any longer.
     fn want_inlined(&self, names: &[BlockDescriptor]) {
         names.iter().for_each(|named| self.inline.want(&named.name));
     }
 
-    /// Whether the store has only just become full. The same put may have filled the peers, whose full-store notices
-    /// may still be in flight.
+    /// Whether it is too early to tell if the peers are full too. The put that just filled this store may have filled
+    /// theirs, and their full-store notices may still be in flight.
     fn awaits_notices(&self) -> bool {
         self.full_since.is_none_or(|since| self.ticks < since + NOTICE_TICKS)
     }
@@ -208,8 +212,8 @@ impl<P: MemberPayload> AppendGate for DataPlaneAppendGate<P> {
     type Event = ExchangeInput<P>;
 
     fn admit(&mut self, entries: &[Entry]) -> usize {
-        // A full store accepts no inlined blocks: above the limit for inlined blocks, further entries with such blocks
-        // wait in front of the log, in order.
+        // If the store is full and the buffer of unwritten inlined blocks has reached its limit, stop admitting at the
+        // first entry that inlines a block. It and all later entries wait.
         let may_inline = !self.lacks_space_for_inline();
         let decoded = entries.iter().map(|entry| (entry, self.bodies.of(entry)));
         let storable = decoded.take_while(|(_, body)| may_inline || !body.has_inlined());
@@ -233,7 +237,8 @@ impl<P: MemberPayload> AppendGate for DataPlaneAppendGate<P> {
                 "an inlined block doesn't match its multihash",
             ));
         }
-        // Every member has to store the blocks of committed entries. Deletes free space.
+        // Refuse inlined blocks while the store is full: every member must store the blocks of a committed entry. Other
+        // commands still pass, because deletes free space.
         if self.exchange.is_full() && body.has_inlined() {
             if self.awaits_notices() && self.exchange.peers_have_space() {
                 return ProposalAdmissionDecision::Refuse(GateRefusal::Later(
@@ -310,16 +315,16 @@ impl<P: MemberPayload> AppendGate for DataPlaneAppendGate<P> {
             LogEvent::SnapshotUnneeded(position) => self.step(ExchangeInput::SnapshotUnneeded { position }),
             LogEvent::PeerConnected(peer) => self.step(ExchangeInput::PeerConnected { peer }),
             LogEvent::PeerDisconnected(peer) => self.step(ExchangeInput::PeerDisconnected { peer }),
-            // The state machine reports applied entries to the data plane itself, with the names; held entries need no
-            // lease.
+            // Nothing to do: the state machine reports applied entries and their blocks to the data plane directly, and
+            // held entries need no lease.
             LogEvent::Applied { .. } | LogEvent::Held { .. } => {}
-            // The driver may add events that the data plane doesn't need.
+            // Ignore event kinds that later versions of the driver may add.
             _ => {}
         }
     }
 
     fn compaction_floor(&self) -> LogIndex {
-        // The data plane doesn't know the inlined blocks of entries after `told` yet.
+        // Don't compact past `told`: the data plane hasn't yet been given the inlined blocks of later entries to store.
         self.exchange.compaction_floor().min(self.told)
     }
 
@@ -344,22 +349,23 @@ impl<P: MemberPayload> AppendGate for DataPlaneAppendGate<P> {
     }
 
     fn is_obstructed(&self) -> bool {
-        // Unless a quorum has free space, no other leader could accept puts either.
+        // A full leader steps aside only if a quorum of its peers has free space. Otherwise no other leader could
+        // accept puts either.
         let gives_way = self.exchange.is_full() && !self.awaits_notices() && self.exchange.peers_have_space();
         gives_way || self.exchange.is_stalled()
     }
 }
 
 impl<P> Drop for DataPlaneAppendGate<P> {
-    /// The loop ends, and no more blocks are stored. The driver is about to wait for the apply thread, which must
-    /// therefore not wait for the store.
+    /// Wakes the apply thread if it is waiting for the block store. No more blocks will be stored, and the driver is
+    /// about to wait for that thread.
     fn drop(&mut self) {
         self.inline.close();
     }
 }
 
-/// The blocks that an entry needs in the block store; `None` if an inlined block doesn't match its name, and the entry
-/// must not enter.
+/// Returns the blocks that must be in the block store before `entry` is appended; `None` if an inlined block doesn't
+/// match its multihash, so that the entry must not be appended.
 fn needed(entry: &Entry, body: &DecodedEntryBody) -> Option<EntryBlocks> {
     if !body.is_true() {
         error!(position = %entry.head.position, "refused_false_inline");
@@ -389,7 +395,7 @@ const STATUS_TICKS: u64 = 10;
 /// Ticks that a leader whose store has just become full waits before it transfers leadership.
 const NOTICE_TICKS: u64 = 20;
 
-/// How many ticks the store must have free space before an event reports that.
+/// How many ticks the store must have had free space before `block_store_has_room` is logged.
 const FULL_STORE_TICKS: u64 = 1_000;
 
 #[cfg(test)]

@@ -16,8 +16,8 @@ impl ImportRenewalTracker {
     /// Returns the open imports that were not renewed for `lease`.
     ///
     /// `open` lists all open imports, each with the last entry that renewed it. `now` is a monotonic clock of this
-    /// process. A new watch has no observations yet. After a gap of more than half a lease between two calls, the watch
-    /// drops its observations: the cause of the gap may also have prevented clients from renewing their imports.
+    /// process. The first call only starts the timers. After a gap of more than half a lease between two calls, all
+    /// timers restart: the cause of the gap may also have prevented clients from renewing their imports.
     pub fn look(
         &mut self,
         now: Duration,

@@ -1,9 +1,9 @@
 //! Inlined blocks of applied entries that aren't durable in the block store yet.
 //!
-//! Reads in between are served from here. The bytes are limited: above the limit the apply thread waits for the store
-//! before it applies further entries. The apply thread never waits for a full store, which may need the deletes in
-//! entries yet to be applied; in this case the gate lets no more inlined blocks into the log. At start-up no block is
-//! stored yet, and only the size of the log limits the bytes.
+//! Until a block is durable, reads are served from this buffer. Its size is limited: above the limit the apply thread
+//! waits for the store before it applies further entries. The apply thread never waits for a full store, which may need
+//! the deletes in entries yet to be applied; in this case the gate lets no more inlined blocks into the log. At
+//! start-up no block is stored yet, and only the size of the log limits the bytes.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,8 @@ use indexmap::map::Entry;
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use tokio::sync::Notify;
 
-/// The blocks, shared by the apply thread, the readers and the tasks that store them.
+/// The inlined blocks that aren't in the block store yet, shared by the apply thread, the readers and the tasks that
+/// store them.
 #[derive(Debug)]
 pub struct PendingInlineBlocks {
     state: Mutex<PendingInlineState>,
@@ -26,7 +27,8 @@ pub struct PendingInlineBlocks {
 
 #[derive(Debug, Default)]
 struct PendingInlineState {
-    /// Keeps the blocks of one entry adjacent in memory, which reduces CPU cache misses.
+    /// The pending blocks. An `IndexMap` keeps the blocks of one entry adjacent in memory, which reduces CPU cache
+    /// misses.
     blocks: IndexMap<Multihash, PendingBlock, RandomState>,
     bytes: usize,
     /// Whether the store recently had no free space.
@@ -39,7 +41,8 @@ struct PendingInlineState {
 #[derive(Debug)]
 struct PendingBlock {
     block: VouchedBlock,
-    /// Most blocks have one entry, which needs no allocation.
+    /// One of the entries that contain the block. It is kept outside `further` so that the usual case of a single entry
+    /// needs no allocation.
     entry: LogIndex,
     further: BTreeSet<LogIndex>,
     is_wanted: bool,
@@ -50,16 +53,16 @@ impl PendingInlineBlocks {
         Self { state: Mutex::default(), space_freed: Condvar::new(), wanted: Notify::new(), bytes_max }
     }
 
-    /// Waits while the limit is exceeded, unless the store is full. Call this method only before applying, after the
-    /// data plane has been notified of all previously added blocks: it doesn't store unknown blocks, and the wait would
-    /// never end.
+    /// Blocks the thread while the pending blocks exceed `bytes_max`, unless the store is full. Call this only before
+    /// applying entries, after all previously added blocks were reported to the data plane: an unreported block is
+    /// never stored, so the wait would never end.
     pub(crate) fn wait_for_space(&self) {
         self.space_freed.wait_while(&mut self.lock(), |state| !state.has_space(self.bytes_max));
     }
 
     /// Whether the next entries can be applied without waiting for the store.
     ///
-    /// Callers that can't wait ask first.
+    /// A caller that must not block checks this before it applies entries.
     #[must_use]
     pub fn has_space(&self) -> bool {
         self.lock().has_space(self.bytes_max)
@@ -91,7 +94,7 @@ impl PendingInlineBlocks {
         self.get_vouched(multihash)?.verify().ok()
     }
 
-    /// The block, if pending, for a caller that hashes the bytes anyway.
+    /// Returns a pending block without verifying its hash, for a caller that hashes the bytes anyway.
     #[must_use]
     pub fn get_vouched(&self, multihash: &Multihash) -> Option<VouchedBlock> {
         self.lock().blocks.get(multihash).map(|pending| pending.block.clone())
@@ -154,14 +157,15 @@ impl PendingInlineBlocks {
         self.space_freed.notify_all();
     }
 
-    /// Ends all waits, for good.
+    /// Wakes all threads that wait for buffer space, and makes later waits return at once.
     pub fn close(&self) {
         self.lock().closed = true;
         self.space_freed.notify_all();
     }
 
     fn lock(&self) -> MutexGuard<'_, PendingInlineState> {
-        // The map and the sum of bytes change together, in statements that can't panic.
+        // This mutex needs no poisoning: the map and the byte total are updated together, in statements that can't
+        // panic.
         self.state.lock()
     }
 }

@@ -16,7 +16,8 @@ use crate::member::config::NodeConfig;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum LostLogTailError {
-    /// Term and vote were rolled back too: the node may have voted without knowing for whom.
+    /// The stored term and vote were rolled back along with the log, so the node may have cast a vote that it no longer
+    /// remembers.
     #[error(
         "node {node} has applied entry {applied}, but its log has no term after {term}: term and vote are lost, and \
          the node must not vote; nothing was changed: replace it by a new node"
@@ -29,7 +30,7 @@ pub enum LostLogTailError {
         /// The last entry applied to the catalog.
         applied: Position,
     },
-    /// The other voters can't form a quorum that knows the lost entries.
+    /// The other voters can't form a quorum without this node, so the lost entries can't be restored from them.
     #[error(
         "node {node} had acknowledged its log up to at least entry {lost}, but the log now ends at {left}, and as far as it knows \
          the other voters have no quorum to restore the rest; nothing was changed"
@@ -66,13 +67,14 @@ pub(crate) fn examine(
 ) -> Result<(), LostLogTailError> {
     let term = log.hard_state.term;
     let applied = catalog.state().position;
-    // An applied entry implies that its term was durable before. Only the installation of a snapshot is an exception.
+    // A node persists a term before it applies an entry of that term, unless it installs a snapshot. So a lower stored
+    // term means that the term was lost.
     if term < applied.term && !catalog.is_installed() {
         return Err(LostLogTailError::TermLost { node, term, applied });
     }
     let Some(lost) = log.lost_tail else { return Ok(()) };
-    // The loss was accepted when the node left its term. A log that is refilled from the first entry passes through old
-    // configurations, which say nothing about today's voters.
+    // Skip the quorum check if the node has moved to a later term, which means that it already passed, and is refilling
+    // its log from the first entry. Such a log contains old memberships, which say nothing about the current voters.
     if lost.term < term && log.anchor.position == Position::ZERO {
         return Ok(());
     }

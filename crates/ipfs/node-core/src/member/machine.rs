@@ -87,7 +87,8 @@ impl<P> CatalogMachine<P> {
         Anchor { position: state.position, chain: state.chain }
     }
 
-    /// Inlined blocks become readable before their rows: a reader that sees the row must find the bytes.
+    /// Makes the entries' inlined blocks readable. Runs before the catalog applies the entries, because a reader that
+    /// finds a block in the catalog must also find its bytes.
     fn hold_inlined(&self, entries: &[Entry], bodies: &[Arc<DecodedEntryBody>]) {
         self.inline.wait_for_space();
         for (entry, body) in entries.iter().zip(bodies) {
@@ -135,7 +136,8 @@ impl<P: MemberPayload> StateMachine for CatalogMachine<P> {
 
     fn flush(&mut self) -> Result<Anchor, FlushError> {
         self.flusher.flush().map_err(|source| FlushError { source: Box::new(source) })?;
-        // This state machine is the only writer: no entry was applied since the flush began.
+        // The current position is the flushed one: this state machine is the only writer, so no entry was applied
+        // during the flush.
         Ok(self.anchor())
     }
 
@@ -148,7 +150,7 @@ impl<P: MemberPayload> StateMachine for CatalogMachine<P> {
     }
 }
 
-/// The results of an applied entry for the data plane: its inlined blocks, the visible blocks, and the deleted blocks.
+/// Builds the data plane's inputs for an applied entry: the blocks that it inlined, put and deleted.
 fn inputs_of<P: MemberPayload>(applied: &AppliedEntry, body: &DecodedEntryBody) -> Vec<ExchangeInput<P>> {
     let index = applied.position.index;
     let mut created: Vec<Multihash> = Vec::new();
@@ -165,7 +167,8 @@ fn inputs_of<P: MemberPayload>(applied: &AppliedEntry, body: &DecodedEntryBody) 
             }
         }
     }
-    // The outcome of a repeated put is the outcome of the first attempt, and tells nothing about the present.
+    // Also report blocks that were already present, but only if this entry determined that. A retried put returns the
+    // outcome of its first attempt, and the block may have been deleted since.
     let found = AnyOutcome::Basic(RecordedOutcome { outcome: Outcome::AlreadyPresent, position: applied.position });
     let requests = body.requests().unwrap_or_default().iter().zip(&applied.outcomes);
     created.extend(requests.filter(|(_, outcome)| **outcome == found).filter_map(

@@ -6,7 +6,7 @@
 
 use blockraft_catalog::{DagOutcome, MfsCommit, ReferenceTarget, RequestCommand};
 
-/// The progress of one attempt to move the root.
+/// The state of one attempt to replace the MFS root.
 #[derive(Clone, Debug)]
 pub struct MfsCommitMachine {
     commit: MfsCommit,
@@ -18,18 +18,20 @@ pub struct MfsCommitMachine {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum RootPinMode {
-    /// In the command that moves the root. For few new blocks, in a cluster that knows the command. Needs no import.
+    /// The command that replaces the root also pins it, so no import is needed. For commits with few new blocks, in a
+    /// cluster whose version supports that command.
     OneCommand,
-    /// Beforehand, in any number of steps. The caller has put the blocks inside an import.
+    /// The new root is pinned first, in any number of steps, and then replaces the old one. The caller has put the
+    /// blocks inside an import.
     PinFirst,
 }
 
-/// The next step.
+/// What the caller of `MfsCommitMachine` must do next.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MfsCommitStep {
-    /// Read the root with a new read index, and call [`confirmed`](MfsCommitMachine::confirmed).
+    /// Read the current MFS root with a new read index, and call [`confirmed`](MfsCommitMachine::confirmed).
     Confirm,
-    /// Give the root a complete MFS pin, and call [`pinned`](MfsCommitMachine::pinned).
+    /// Pin the new root's whole DAG with an MFS pin, and call [`pinned`](MfsCommitMachine::pinned).
     Pin(ReferenceTarget),
     /// Execute the command under a new request id, after the puts of the new blocks. Once all of them have an outcome,
     /// call [`committed`](MfsCommitMachine::committed).
@@ -46,11 +48,12 @@ pub enum CommitOutcome {
         /// Whether releasing the pin of the previous root may need more steps.
         is_releasing: bool,
     },
-    /// No effect: apply the changes to the latest root.
+    /// The commit lost a race and had no effect. Apply the changes again to the latest root.
     Raced,
-    /// No effect: one command can't pin the root. Try each change alone, with [`RootPinMode::PinFirst`].
+    /// The commit had no effect, because a single command couldn't pin the new root. Try each change alone, with
+    /// [`RootPinMode::PinFirst`].
     Unpinned,
-    /// The outcome is that of another command, so the effect is unknown.
+    /// The response contained the outcome of a different command, so it is unknown whether the commit took effect.
     Foreign,
 }
 
@@ -60,7 +63,8 @@ impl MfsCommitMachine {
     pub fn begin(commit: MfsCommit, pin_mode: RootPinMode) -> (Self, MfsCommitStep) {
         let machine = Self { commit, pin_mode, is_repeated: false };
         let step = match pin_mode {
-            // A change may have joined after the root was read.
+            // The root is unchanged, so there is nothing to write. Still confirm that it is current: a change may have
+            // joined this commit after the root was read.
             _ if machine.commit.expected.as_ref() == Some(&machine.commit.root) => MfsCommitStep::Confirm,
             RootPinMode::OneCommand => machine.one_command(),
             RootPinMode::PinFirst => MfsCommitStep::Pin(machine.commit.root.clone()),
@@ -68,7 +72,7 @@ impl MfsCommitMachine {
         (machine, step)
     }
 
-    /// Reports the present root.
+    /// Reports the current MFS root, as read for the `Confirm` step.
     #[must_use]
     pub fn confirmed(&self, root: Option<&ReferenceTarget>) -> MfsCommitStep {
         let is_latest = root == self.commit.expected.as_ref();
@@ -92,13 +96,14 @@ impl MfsCommitMachine {
                 CommitOutcome::Done { is_releasing: pin_mode == RootPinMode::PinFirst }
             }
             (DagOutcome::PinReleasing, RootPinMode::OneCommand) => CommitOutcome::Done { is_releasing: true },
-            // Any node may release an MFS pin before the reference names its root.
+            // An incomplete pin is a lost race too: any node may release an MFS pin as long as the MFS reference
+            // doesn't point to its root.
             (DagOutcome::ReferenceDiffers, _) | (DagOutcome::PinIncomplete, RootPinMode::PinFirst) => {
                 CommitOutcome::Raced
             }
             (DagOutcome::PinIncomplete, RootPinMode::OneCommand) if self.is_repeated => CommitOutcome::Unpinned,
             (DagOutcome::PinIncomplete, RootPinMode::OneCommand) => {
-                // The command may have overtaken a put.
+                // Retry once: the command may have been applied before the put of one of its blocks.
                 self.is_repeated = true;
                 return self.one_command();
             }

@@ -1,19 +1,19 @@
-//! The data plane's handle for a block.
+//! The handle through which payload replication refers to a block's bytes.
 
 use blockraft_blocks::block::BlockVerifyError;
 use blockraft_blocks::{Block, Multihash, VouchedBlock};
 
 use crate::payloads::Payload;
 
-/// A handle that can be made from an inlined block: a [`VouchedBlock`], or a [`BlockPayload`] where every block is
-/// hashed.
+/// A payload handle that can be created from a block inlined in a log entry: a [`VouchedBlock`], or a [`BlockPayload`]
+/// if every block must be hashed on this node.
 pub trait MemberPayload: Payload + TryFrom<VouchedBlock> + Send + 'static {}
 
 impl<P: Payload + TryFrom<VouchedBlock> + Send + 'static> MemberPayload for P {}
 
-/// A block with shared bytes.
+/// A payload handle for a verified block, cheap to clone.
 ///
-/// The type guarantees that the hash of the bytes matches the name, as the data plane requires of a handle.
+/// The type guarantees that the bytes match the multihash, as the `Payload` trait requires.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BlockPayload(pub Block);
 

@@ -12,12 +12,13 @@ pub struct PinMachine {
     was_pinned: bool,
 }
 
-/// The next step.
+/// What the caller of `PinMachine` must do next.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PinStep {
     /// Execute the command under the client's request id, and call [`added`](PinMachine::added).
     Add(RequestCommand),
-    /// Advance the pin, record the links that the pin lacks, and call [`filled`](PinMachine::filled).
+    /// Extend the pin over its DAG, recording any block links that the catalog doesn't know yet, and call
+    /// [`filled`](PinMachine::filled).
     Fill(PinId),
     /// Execute the command, and call [`abandoned`](PinMachine::abandoned).
     Abandon(PinId, DagCommand),
@@ -25,11 +26,11 @@ pub enum PinStep {
     Respond(PinAttemptOutcome),
 }
 
-/// The result of the steps of a pin.
+/// The result of extending a pin over its DAG, step by step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum GradualPinStepsOutcome {
-    /// The pin holds all its blocks.
+    /// The pin covers every block of its DAG.
     Complete,
     /// The attempt ran out of time before the pin was complete.
     Partial,
@@ -50,7 +51,7 @@ pub enum PinAttemptOutcome {
     /// The client has to retry with a new request id. Only the client knows whether another node has responded in the
     /// meantime.
     Again,
-    /// The request fails with the error that occurred while the pin was filled.
+    /// The request fails with the error that occurred during the `Fill` step.
     Failed,
     /// The catalog has refused the request with this outcome.
     Refused(DagOutcome),
@@ -63,7 +64,7 @@ impl PinMachine {
         (Self { notes: request.notes.clone(), was_pinned: false }, PinStep::Add(RequestCommand::AddPin(request)))
     }
 
-    /// Reports the outcome of the first command.
+    /// Reports the outcome of the `Add` step's command.
     pub const fn added(&mut self, outcome: DagOutcome) -> PinStep {
         self.was_pinned = matches!(outcome, DagOutcome::AlreadyPinned { .. });
         match outcome {
@@ -75,7 +76,7 @@ impl PinMachine {
         }
     }
 
-    /// Reports the result of filling the pin.
+    /// Reports the result of the `Fill` step.
     #[must_use]
     pub fn filled(&self, pin: PinId, filled: GradualPinStepsOutcome) -> PinStep {
         match filled {
@@ -92,7 +93,8 @@ impl PinMachine {
         }
     }
 
-    /// Reports the outcome of the last command. Another request may have brought the blocks and completed the pin.
+    /// Reports the outcome of the `Abandon` step's command. The attempt still succeeds if another request has supplied
+    /// the missing blocks and completed the pin.
     #[must_use]
     pub const fn abandoned(&self, outcome: DagOutcome) -> PinStep {
         PinStep::Respond(match outcome {

@@ -24,29 +24,29 @@ pub struct ReadMachine {
     state: ReadStage,
 }
 
-/// The requested part of a block.
+/// What a read returns: only the block's catalog record, or its bytes too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BlockReadScope {
-    /// Whether the block is present, and its row.
+    /// Only whether the block is present, and its catalog record.
     Row,
-    /// The bytes as well.
+    /// The catalog record and the block's bytes.
     Bytes,
 }
 
-/// The next step.
+/// What the caller of `ReadMachine` must do next.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ReadStep {
-    /// Take a read index that is younger than this step, apply the log here up to the read index and `at_least`, then
+    /// Obtain a new read index, wait until this node has applied the log up to both that index and `at_least`, then
     /// call [`on_caught_up`](ReadMachine::on_caught_up).
     CatchUp {
-        /// The index that must also be applied here.
+        /// A log index that this node must apply in addition to the read index.
         at_least: LogIndex,
     },
     /// Read this node's own copy, then call [`copied`](ReadMachine::copied).
     Copy,
     /// The copy is missing or damaged: get a good copy from a peer, then continue with [`ReadStep::Copy`].
     Repair {
-        /// The length of the block in its row.
+        /// The length of the block according to the catalog.
         length: u32,
     },
     /// The read is finished.
@@ -56,7 +56,7 @@ pub enum ReadStep {
 /// A present block.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FoundBlock {
-    /// The row of the block.
+    /// The block's catalog record.
     pub row: BlockRecord,
     /// The bytes, if requested.
     pub block: Option<Block>,
@@ -65,7 +65,7 @@ pub struct FoundBlock {
 /// The state of the node that a read's state machine reads at each step.
 #[derive(Clone, Copy, Debug)]
 pub struct ReplicaView<'a> {
-    /// The applied rows of this replica.
+    /// A reader for this replica's catalog.
     pub rows: &'a CatalogReader<Arc<dyn Table>>,
     /// The proof that this replica is up to date.
     pub freshness: &'a ReadFreshness,
@@ -75,11 +75,11 @@ pub struct ReplicaView<'a> {
 
 #[derive(Clone, Debug)]
 enum ReadStage {
-    /// The row was not looked up yet, or must be looked up again.
+    /// The block hasn't been looked up in the catalog yet, or must be looked up again.
     Coming,
-    /// The row was found; the copy is being read or repaired.
+    /// The block is in the catalog, and the local copy is being read or repaired.
     Reading(ValueAtLogPosition<BlockRecord>, ReadFreshnessBasis),
-    /// The copy was read, but the proof of freshness has expired: the row must be confirmed.
+    /// The copy was read, but the freshness proof expired meanwhile, so the block's presence must be confirmed again.
     Doubting(Block),
 }
 
@@ -99,7 +99,7 @@ impl ReadMachine {
         Self { multihash, consistency, want, state: ReadStage::Coming }
     }
 
-    /// The name of the block.
+    /// The multihash of the block being read.
     #[must_use]
     pub const fn multihash(&self) -> Multihash {
         self.multihash
@@ -108,7 +108,7 @@ impl ReadMachine {
     /// Begins the read, or begins again.
     ///
     /// # Errors
-    /// The row can't be read.
+    /// The block's catalog record can't be read.
     pub fn begin(&mut self, replica_view: ReplicaView<'_>) -> Result<ReadStep, ReadRowError> {
         self.state = ReadStage::Coming;
         match self.consistency {
@@ -124,7 +124,7 @@ impl ReadMachine {
                         return Ok(self.seen(seen, ReadFreshnessBasis::Freshness(proof)));
                     }
                 }
-                // Absence is reported only after a read index that is younger than the request.
+                // Catch up first: a block may be reported as absent only after a read index obtained for this request.
                 Ok(ReadStep::CatchUp { at_least: at_least.index })
             }
         }
@@ -133,7 +133,7 @@ impl ReadMachine {
     /// Reports that the read index and `at_least` are applied here.
     ///
     /// # Errors
-    /// The row can't be read.
+    /// The block's catalog record can't be read.
     pub fn on_caught_up(&mut self, replica_view: ReplicaView<'_>) -> Result<ReadStep, ReadRowError> {
         let seen = self.look(replica_view)?;
         match core::mem::replace(&mut self.state, ReadStage::Coming) {
@@ -148,13 +148,13 @@ impl ReadMachine {
     /// Reports the result of reading this node's own copy; `None` for a missing or damaged copy.
     ///
     /// # Errors
-    /// The row can't be read.
+    /// The block's catalog record can't be read.
     pub fn copied(&mut self, copy: Option<Block>, replica_view: ReplicaView<'_>) -> Result<ReadStep, ReadRowError> {
         let ReadStage::Reading(ValueAtLogPosition { position, value: row }, basis) = self.state else {
             return self.begin(replica_view);
         };
         let Some(block) = copy else {
-            // Look up the row again before treating the copy as damaged: a delete may have been applied in between.
+            // Check the catalog again before treating the copy as damaged: a delete may have been applied in between.
             return match self.look(replica_view)?.value {
                 Some(_) => Ok(ReadStep::Repair { length: row.length }),
                 None => self.begin(replica_view),
@@ -170,8 +170,8 @@ impl ReadMachine {
                 value: Some(FoundBlock { row, block: Some(block) }),
             }));
         }
-        // Reading took long, or this process was paused. The bytes are right, but the block may have been deleted: ask
-        // again.
+        // The freshness proof expired because the read was slow or the process was paused. Keep the bytes, but catch up
+        // and check that the block hasn't been deleted.
         self.state = ReadStage::Doubting(block);
         Ok(ReadStep::CatchUp { at_least: LogIndex::ZERO })
     }

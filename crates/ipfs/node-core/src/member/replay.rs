@@ -1,7 +1,7 @@
 //! Replay of the log to the data plane at start-up.
 //!
-//! Before the node takes part, the data plane learns of every block that the log names. No block is reclaimed before
-//! the replay ends. A block named in the log but missing in the store is repaired.
+//! Before the node takes part in Raft, the data plane learns of every block that the log references. No block is
+//! reclaimed before the replay ends. A block referenced by the log but missing in the store is repaired.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use crate::member::payload::MemberPayload;
 use crate::payloads::payload::BlockDescriptor;
 use crate::payloads::{ExchangeInput, PayloadExchange};
 
-/// The source and the receivers of a replay.
+/// What a startup replay works on: the log to read, and the components that are told of its blocks.
 #[derive(Debug)]
 pub(crate) struct ReplayContext<'a, P> {
     pub(crate) exchange: &'a mut PayloadExchange<P>,
@@ -33,10 +33,10 @@ pub(crate) struct InlinedBlockSource<'a> {
     pub(crate) blocks: &'a dyn BlockStore,
 }
 
-/// A block named by an entry.
+/// A block that a log entry references.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReferencedBlock {
-    /// The name and length of the block.
+    /// The multihash and length of the block.
     pub named: BlockDescriptor,
     /// The index of the entry.
     pub index: LogIndex,
@@ -45,9 +45,9 @@ pub struct ReferencedBlock {
 /// The results of a replay.
 #[derive(Debug)]
 pub(crate) struct ReplayResults {
-    /// The blocks that the log names without containing their bytes.
+    /// The blocks that log entries reference but don't inline.
     pub(crate) beside: Vec<ReferencedBlock>,
-    /// The size of the entry bodies in the log, in pieces that are each identified by their last entry.
+    /// For each batch of entries that was read, the index of its last entry and the total size of its bodies in bytes.
     pub(crate) sizes: Vec<(LogIndex, u64)>,
 }
 
@@ -55,8 +55,8 @@ impl<P: MemberPayload> ReplayContext<'_, P> {
     /// Reports every entry of the log to the data plane, and the inlined blocks of applied entries that the store
     /// lacks.
     ///
-    /// Reads the log in pieces of limited size. Only names stay in memory, and the blocks that were not yet stored when
-    /// the previous process ended.
+    /// Reads the log in pieces of limited size. The only data kept in memory are multihashes, and the blocks that were
+    /// not yet stored when the previous process ended.
     ///
     /// # Errors
     /// The log can't be read completely.
@@ -70,7 +70,7 @@ impl<P: MemberPayload> ReplayContext<'_, P> {
         let hold = |exchange: &mut PayloadExchange<P>, unstored: Vec<(LogIndex, VouchedBlock)>| {
             for (index, block) in unstored {
                 inline.add(index, &block);
-                // Replayed blocks are hashed already.
+                // The conversion can't fail, because replayed blocks were verified when they were decoded.
                 if let Ok(payload) = P::try_from(block) {
                     exchange.step(ExchangeInput::InlineApplied { index, payload });
                 }
@@ -116,7 +116,7 @@ impl InlinedBlockSource<'_> {
         Ok(found)
     }
 
-    /// The next piece of the log, from `next` on; `None` after the last entry.
+    /// Reads the next batch of entries, starting at index `next`; `None` after the last entry.
     fn piece(&self, next: LogIndex, state: &LogState) -> Result<Option<Vec<Entry>>, ReadError> {
         let last = state.last.position.index;
         if last < next {
@@ -125,7 +125,8 @@ impl InlinedBlockSource<'_> {
         self.reader.entries(self.group, next, last, PIECE_BYTES_MAX).map(Some)
     }
 
-    /// The blocks without an intact copy in the store. Each copy is read, since it may be older than the block's entry.
+    /// Returns those of the `inlined` blocks that have no intact copy in the store. Each copy is read to verify it,
+    /// because it may predate the entry and have been damaged since.
     async fn without_copy(&self, inlined: Vec<(LogIndex, VouchedBlock)>) -> Vec<(LogIndex, VouchedBlock)> {
         let mut without = Vec::new();
         for piece in inlined.chunks(STAT_NAMES_MAX) {
@@ -148,11 +149,11 @@ fn inlined(entries: &[Entry], bodies: &[DecodedEntryBody], applied: LogIndex) ->
 /// The blocks in `referenced` that the store lacks.
 ///
 /// A missing block is damage, since an entry enters the log only after its blocks are stored. Blocks of entries up to
-/// `applied` are skipped if they are no longer visible: a later entry deleted them. So are blocks that a
-/// bucket has.
+/// `applied` are skipped if they are no longer visible: a later entry deleted them. Blocks of those entries that are
+/// packed in a bucket are skipped too.
 ///
 /// # Errors
-/// The store can't report on the blocks. No result is known then.
+/// Querying the block store failed.
 pub async fn lost(
     blocks: &dyn BlockStore,
     rows: &CatalogReader<Arc<dyn Table>>,

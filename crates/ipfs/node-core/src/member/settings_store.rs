@@ -12,15 +12,16 @@ use blockraft_types::LogIndex;
 use futures::{TryStreamExt, stream};
 use tracing::debug;
 
-/// The references of a cluster. Reads are monotonic: none returns older state than an earlier read.
+/// Access to the cluster's named references, in which settings are stored. Reads are monotonic: none returns older
+/// state than an earlier read.
 pub trait SettingsStore: Sync {
-    /// A failed request.
+    /// The error of a failed read or change.
     type Error: Display + Send;
 
     /// Returns the target of a reference, and the entry that set it.
     fn get(&self, name: String) -> impl Future<Output = Result<Option<(Cid, LogIndex)>, Self::Error>> + Send;
 
-    /// The references with a prefix, by name.
+    /// Lists the references whose names start with `prefix`, ordered by name.
     fn list(&self, prefix: String) -> impl Future<Output = Result<Vec<(String, Cid)>, Self::Error>> + Send;
 
     /// As [`list`](Self::list), but may skip names that begin with one of `_unwanted`.
@@ -36,23 +37,23 @@ pub trait SettingsStore: Sync {
     fn change(&self, change: SettingChange) -> impl Future<Output = Result<bool, Self::Error>> + Send;
 }
 
-/// A compare-and-swap.
+/// A compare-and-swap on one of the references that store a setting.
 #[derive(Debug)]
 pub struct SettingChange {
-    /// The reference.
+    /// The name of the reference.
     pub name: String,
-    /// The target before.
+    /// The target that the reference must currently have; `None` if it must not exist.
     pub expected: Option<Cid>,
-    /// The target afterwards.
+    /// The new target; `None` deletes the reference.
     pub target: Option<Cid>,
 }
 
 /// Why a setting wasn't read or changed.
 #[derive(Debug)]
 pub enum SettingsError<E> {
-    /// Another change of this key came in between.
+    /// Another writer changed this key concurrently.
     Overtaken(String),
-    /// A request failed.
+    /// A request to the `SettingsStore` failed.
     Store(E),
 }
 
@@ -61,9 +62,10 @@ pub enum SettingsError<E> {
 pub struct SettingValue {
     /// The head record, if the key has one.
     pub record: Option<Cid>,
-    /// The head that claims a new generation and keeps the value.
+    /// The head record that a writer stores first: it claims a new generation and leaves the value unchanged.
     pub claim: SettingHeadRecord,
-    /// The texts of the runs that were read; `None` if the head or a run is unreadable.
+    /// The value's text, in the consecutive pieces (runs) in which it is stored; `None` if the head record or a piece
+    /// is unreadable.
     pub texts: Option<Vec<String>>,
 }
 
@@ -82,7 +84,8 @@ pub async fn read<S: SettingsStore>(store: &S, key: &str) -> Result<SettingValue
             texts.push(run.join(parts.into_iter().map(|(_, part)| ReferenceTarget(part))));
         }
         found.texts = texts.into_iter().collect();
-        // A missing part means damage only if the head record still names it when read again.
+        // A part of the value may be missing because of a concurrent write. Treat it as damage only if a second read of
+        // the head record lists the same parts.
         if found.texts.is_some() || tried.as_ref() == Some(&runs) {
             return Ok(found);
         }
@@ -91,10 +94,10 @@ pub async fn read<S: SettingsStore>(store: &S, key: &str) -> Result<SettingValue
     Err(SettingsError::Overtaken(key.to_owned()))
 }
 
-/// Gives a key a value.
+/// Sets `key` to `value`. `found` is the result of an earlier `read` of the key.
 ///
 /// # Errors
-/// The key has changed since it was `found`, or a request failed.
+/// The key has changed since that read, or a request failed.
 pub async fn write<S: SettingsStore>(
     store: &S,
     key: &str,
@@ -148,7 +151,8 @@ async fn move_head<S: SettingsStore>(
 ) -> Result<(), SettingsError<S::Error>> {
     let change = SettingChange { name: format!("{SETTINGS}{key}"), expected, target: Some(cid_of(head)) };
     let has_moved = store.change(change).await.map_err(SettingsError::Store)?;
-    // A writer that lost a race thus removes its own parts. The next change removes any that remain.
+    // Clean up even if the swap failed, so that a writer that lost a race removes the value parts it wrote. The next
+    // change removes any that remain.
     if let Err(SettingsError::Store(error)) = remove_old_parts(store, key).await {
         debug!(key, %error, "old_setting_not_removed");
     }
@@ -185,7 +189,7 @@ async fn change_part<S: SettingsStore>(
     key: &str,
     change: SettingChange,
 ) -> Result<(), SettingsError<S::Error>> {
-    // Another writer may have removed the part.
+    // A failed removal is not a conflict: another writer may already have removed this part of the value.
     let is_removal = change.target.is_none();
     let is_changed = store.change(change).await.map_err(SettingsError::Store)?;
     if is_changed || is_removal { Ok(()) } else { Err(SettingsError::Overtaken(key.to_owned())) }

@@ -22,9 +22,9 @@ use crate::payloads::{
     SnapshotSealOutcome,
 };
 
-/// The first rows of `page` that fit into a chunk.
+/// Builds a snapshot chunk from as many leading rows of `page` as `payload_bytes_max` allows.
 ///
-/// `page` begins after `after`.
+/// `page` begins after the multihash `after`.
 #[must_use]
 pub(crate) fn chunk_of(after: Option<Multihash>, page: SnapshotExportPage, payload_bytes_max: u64) -> SnapshotChunk {
     let mut payload_bytes = 0_u64;
@@ -52,7 +52,8 @@ pub(crate) fn clients_of(held: &CatalogExport<'_>) -> Result<Bytes, ReadRowError
     held.clients().map(|clients| if clients.is_empty() { Bytes::new() } else { clients.encode().into() })
 }
 
-/// The rows of `chunk` that name blocks. Any other row only marks a position among the records of gradual pins.
+/// Returns the rows of `chunk` that describe real blocks, skipping marker rows, which only mark a position among the
+/// pin records.
 pub(crate) fn block_rows(chunk: &SnapshotChunk) -> impl Iterator<Item = &ManifestRow> {
     chunk.rows.iter().filter(|row| !is_marker(row))
 }
@@ -60,11 +61,11 @@ pub(crate) fn block_rows(chunk: &SnapshotChunk) -> impl Iterator<Item = &Manifes
 /// A request of the data plane about the snapshot that is being imported.
 #[derive(Debug)]
 pub enum SnapshotImportJob {
-    /// Write rows.
+    /// Write a chunk of the snapshot to the catalog's inactive slot.
     Import(SnapshotChunk),
-    /// Make all rows durable.
+    /// Check the imported snapshot against its manifest, and make it durable.
     Seal(SnapshotManifest),
-    /// Empty the catalog's inactive slot.
+    /// Empty the catalog's inactive slot, which holds an imported snapshot or the state that one replaced.
     Clear,
 }
 
@@ -89,7 +90,7 @@ fn import(importer: &mut SnapshotImporter<Arc<dyn Table>>, chunk: &SnapshotChunk
     if chunk.after.is_none() {
         importer.restart();
     }
-    // No block rows follow the first marker row.
+    // A chunk that follows a marker row has no blocks, only the remaining pin records.
     if !chunk.after.is_some_and(names_marker) {
         let rows: Vec<SnapshotExportRow> = block_rows(chunk).map(export_row).collect();
         importer.put(&rows, chunk.rest == ChunkContinuation::Nothing || chunk.rows.last().is_some_and(is_marker))?;
@@ -98,7 +99,8 @@ fn import(importer: &mut SnapshotImporter<Arc<dyn Table>>, chunk: &SnapshotChunk
         SnapshotChunkExtras::decode(&chunk.clients).map_err(|source| SnapshotImportError::Clients { source })?;
     if !records.is_empty() {
         match importer.put_pins(&records) {
-            // A peer sent wrong records. The snapshot can't be sealed any more, and the data plane asks for another.
+            // The peer sent invalid pin records. Only log that: sealing the snapshot will fail, and the data plane then
+            // requests another.
             Err(error @ SnapshotImportError::Pins { .. }) => {
                 warn!(error = &error as &dyn std::error::Error, "refused_pin_records");
             }
@@ -149,7 +151,7 @@ fn export_row(ManifestRow { named, created, block_refs }: &ManifestRow) -> Snaps
     SnapshotExportRow { multihash: named.name, row, block_refs: block_refs.clone() }
 }
 
-/// Converts a row for sending.
+/// Converts a snapshot's block record to its wire format.
 #[must_use]
 pub fn sent_row(ManifestRow { named, created, block_refs }: &ManifestRow) -> SnapshotRow {
     SnapshotRow { multihash: named.name, length: named.length, created: *created, block_refs: block_refs.clone() }
@@ -159,15 +161,15 @@ pub fn sent_row(ManifestRow { named, created, block_refs }: &ManifestRow) -> Sna
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum SnapshotChunkError {
-    /// The rows can't be read.
+    /// The chunk's block records can't be decoded.
     #[error("reading the catalog records of a snapshot chunk")]
     Rows(#[from] DecodeRowsError),
-    /// The sessions, the imports or the block refs of a row can't be decoded.
+    /// The chunk's sessions or imports, or a block's links and pins, can't be decoded.
     #[error("reading a snapshot chunk's links, pins, sessions or imports")]
     Record(#[from] DecodeRecordError),
 }
 
-/// Decodes a received chunk: `body` holds the rows directly after `after`.
+/// Decodes a received chunk: `body` holds the block records that directly follow the multihash `after`.
 ///
 /// # Errors
 /// The bytes are not a valid chunk.
@@ -188,7 +190,7 @@ pub fn received_chunk(
     Ok(chunk)
 }
 
-/// Converts a received row.
+/// Converts a snapshot's block record from its wire format.
 fn received_row(SnapshotRow { multihash, length, created, block_refs }: SnapshotRow) -> ManifestRow {
     ManifestRow { named: BlockDescriptor { name: multihash, length }, created, block_refs }
 }

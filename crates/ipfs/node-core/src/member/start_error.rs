@@ -27,16 +27,16 @@ pub enum StartError {
     Removed {
         /// The node.
         node: NodeId,
-        /// The index of the configuration in force at the catalog's position.
+        /// The log index of the last applied membership, in which the node is marked as removed.
         index: LogIndex,
     },
-    /// The members know the node under another incarnation: they count votes from another data directory.
+    /// The group has this node id registered with another incarnation, that is, with a different data directory.
     #[error("the cluster knows node {node} with a different data directory (incarnation mismatch)")]
     OtherIncarnation {
         /// The node.
         node: NodeId,
     },
-    /// Another member remembers state of this node that its disks lack.
+    /// This node's disks were rolled back: another member has seen it in a later state than they now hold.
     #[error(transparent)]
     BehindItsPast(#[from] RolledBack),
     /// The log has lost its tail, and the node can't recover.

@@ -2,9 +2,10 @@
 //!
 //! A batch is accepted or refused as a whole, and a leader with a full disk refuses puts. Puts therefore never share a
 //! batch with other commands: a refusal would also hit the deletes that free space, and the commands that open the
-//! sessions of puts. Only [`RequestCommand::PinLeaf`] and [`RequestCommand::CommitFolders`] count as puts: each follows
-//! the puts of its blocks. Bucket commands are batched separately because they pass checks that stop other writes, and
-//! so is [`RequestCommand::RaiseVersion`] because a leader may refuse it for a member's release.
+//! sessions of puts. Only [`RequestCommand::PinLeaf`] and [`RequestCommand::CommitFolders`] are batched with puts,
+//! because each follows the puts of its blocks. Bucket commands are batched separately because they are exempt from
+//! checks that stop other writes, and so is [`RequestCommand::RaiseVersion`] because a leader may refuse it if a member
+//! runs too old a release.
 
 use blockraft_catalog::batch::{BatchBuilder, BatchLimits, BatchPushError};
 use blockraft_catalog::{AnyCommand, Command, DagCommand, Request, RequestCommand};
@@ -28,7 +29,7 @@ pub struct ReadyBatch<T> {
     pub body: Bytes,
     /// The receivers of the commands' results, in order.
     pub requesters: Vec<T>,
-    /// The receivers of commands that fit in no batch.
+    /// The requesters of commands that were rejected because they can't fit in any batch.
     pub refused: Vec<T>,
 }
 
@@ -41,7 +42,8 @@ enum BatchKind {
     Other,
 }
 
-/// Moves as many commands of the first command's kind as fit from `gathered` into a batch.
+/// Moves commands from `gathered` into a new batch until it is full. Takes only commands of the same `BatchKind` as the
+/// first.
 pub fn fill<T>(gathered: &mut Vec<QueuedCommand<T>>, limits: BatchLimits) -> ReadyBatch<T> {
     let kind = |submission: &QueuedCommand<T>| match submission.request.command {
         AnyCommand::Basic(Command::Put { .. })

@@ -80,13 +80,14 @@ impl WriteError {
 }
 
 impl From<MismatchedCommandOutcome> for WriteError {
-    /// The outcome belongs to another command, so the outcome of the requested command is unknown.
+    /// Reports the write's outcome as unknown, because the response contained the outcome of a different command.
     fn from(_: MismatchedCommandOutcome) -> Self {
         Self::Unknown { reason: "the response contains the outcome of a different command" }
     }
 }
 
-/// The timeout as text for the error message, except for failures that are reported before the timeout.
+/// Formats the timeout for the error message. Returns an empty string for failures that are reported without waiting
+/// for the timeout.
 fn time_limit(within: Duration, reason: NotProposedReason) -> String {
     if matches!(reason, NotProposedReason::DiskFull | NotProposedReason::Replaced | NotProposedReason::Superseded) {
         String::new()
@@ -102,7 +103,7 @@ pub enum NotProposedReason {
     /// No leader is known.
     #[error("no leader is known: a majority of the members must be up and connected")]
     NoLeader,
-    /// The leader refused for now.
+    /// The leader is overloaded and refused the proposal for now.
     #[error("the leader's proposal queue is full")]
     Overloaded,
     /// The leader was changing.

@@ -29,10 +29,11 @@ use crate::payloads::effect::PutFailure;
 #[derive(Clone, Debug)]
 pub struct WriteMachine {
     request_id: Option<RequestId>,
-    /// The command to submit. A put names its block; the bytes are added only if inlined in the log.
+    /// The command to submit. A put contains only the block's multihash and length, unless the bytes are inlined in the
+    /// log.
     command: AnyCommand,
     bytes: PutBytes,
-    /// The position at which the block was confirmed visible, if it was.
+    /// The log position at which a read index confirmed that the block is already in the catalog, if it did.
     present: Option<Position>,
     inline_bytes_max: u32,
     /// A block longer than this is inlined only if this node has no capacity to replicate it outside the log.
@@ -40,30 +41,30 @@ pub struct WriteMachine {
     within: Duration,
     deadline: MonotonicTime,
     pause: Duration,
-    /// Why the outcome of an earlier attempt is unknown; `None` if no attempt is open.
+    /// Why the outcome of an earlier attempt is unknown; `None` if there was no such attempt.
     left_open: Option<&'static str>,
 }
 
-/// The bytes of a put's block.
+/// How far a put has got with delivering its block's bytes to the members.
 #[derive(Clone, Debug)]
 enum PutBytes {
-    /// The command has no bytes, or they are already in place.
+    /// Nothing is left to deliver: the command has no block, or the block is already inlined or replicated.
     Settled,
     /// The bytes have yet to be inlined or replicated.
     Here(Block),
-    /// The bytes are being replicated, although the limits allow inlining.
+    /// The block is being replicated outside the log, although it is small enough to be inlined.
     Diverted(Block),
     /// The bytes are inlined, because this node had no capacity to replicate them.
     InlinedInstead,
-    /// The block is visible with a complete copy here, so most likely every member has a copy: first submit the entry
-    /// without bytes.
+    /// The block is already in the catalog and this node has an intact copy, so every member probably has one. The
+    /// first attempt submits the command without the bytes.
     Everywhere(Block),
 }
 
-/// The next step.
+/// What the caller of `WriteMachine` must do next.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WriteStep {
-    /// Take a read index, apply it, look up whether the block is visible, and call
+    /// Obtain a read index, wait until it is applied, check whether the block is in the catalog, and call
     /// [`confirmed`](WriteMachine::confirmed).
     Confirm,
     /// Read this node's copy of the block, repair a damaged copy, and call [`checked`](WriteMachine::checked).
@@ -76,7 +77,8 @@ pub enum WriteStep {
     Spread(Block),
     /// Put the command into an entry, and call [`submitted`](WriteMachine::submitted).
     Submit(Request),
-    /// Wait for another role, term or leader, but at most until `until`, then call [`resumed`](WriteMachine::resumed).
+    /// Wait until this node's role, the term or the leader changes, but at most until `until`, then call
+    /// [`resumed`](WriteMachine::resumed).
     Pause {
         /// The time for the next attempt.
         until: MonotonicTime,
@@ -91,7 +93,7 @@ pub struct CompletedWrite {
     /// The outcome, and the position of the entry; [`Nothing`](Outcome::Nothing) for a command with a
     /// `dag` outcome.
     pub settled: RecordedOutcome,
-    /// The outcome of a command for gradual pins or references.
+    /// The outcome of a pin or reference command; `None` for other commands.
     pub dag: Option<DagOutcome>,
     /// The index of the command in its entry, from 0.
     pub number: u32,
@@ -108,12 +110,12 @@ pub struct NodeView {
     pub is_stopping: bool,
 }
 
-/// The result of a read index for the block of a put.
+/// The result of checking, with a read index, whether a put's block is already in the catalog.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BlockPresenceCheck {
-    /// The block was visible at this position.
+    /// The block was in the catalog at this log position.
     Present(Position),
-    /// The block isn't visible any more.
+    /// The block is no longer in the catalog.
     Absent,
     /// No quorum confirmed a read index in time.
     Nothing,
@@ -132,7 +134,8 @@ pub enum LocalCopyState {
 }
 
 impl LocalCopyState {
-    /// The state of a complete copy in the store, for a block with this tier location.
+    /// Returns the state of an intact local copy: `Pending` if `location` says that the block is packed in a bucket,
+    /// otherwise `Whole`.
     #[must_use]
     pub const fn whole_at(location: Option<TierLocation>) -> Self {
         if matches!(location, Some(TierLocation::Packed { .. })) { Self::Pending } else { Self::Whole }
@@ -146,14 +149,14 @@ pub enum CommandOutcome {
     Settled(CompletedWrite),
     /// The command is in no log and never will be.
     NotProposed {
-        /// The reason.
+        /// Why the proposal was rejected.
         reason: ProposalRejection,
         /// The leader, as far as the refusing node knows.
         leader: Option<NodeId>,
     },
     /// The command may or may not be committed.
     Unknown {
-        /// The reason.
+        /// Why the outcome is unknown.
         reason: &'static str,
     },
 }
@@ -173,7 +176,7 @@ impl CompletedWrite {
 impl WriteMachine {
     /// Begins a put of `block`.
     ///
-    /// `is_visible` tells whether the block is visible here.
+    /// `is_visible` tells whether the block is already in this node's catalog.
     ///
     /// In a session the put always goes through the log, so that every replica records its outcome.
     #[must_use]
@@ -228,15 +231,15 @@ impl WriteMachine {
         self.divert_above = bytes;
     }
 
-    /// When the write gives up.
+    /// Returns the time at which the write gives up.
     ///
-    /// The driver waits no longer than this for other nodes.
+    /// The caller must not wait for other nodes beyond this time.
     #[must_use]
     pub const fn deadline(&self) -> MonotonicTime {
         self.deadline
     }
 
-    /// Reports the result of the read index for the block.
+    /// Reports the result of the `Confirm` step: whether the block is already in the catalog.
     pub fn confirmed(&mut self, confirmed: BlockPresenceCheck, view: NodeView) -> WriteStep {
         match confirmed {
             BlockPresenceCheck::Present(position) => {
@@ -245,7 +248,7 @@ impl WriteMachine {
             }
             BlockPresenceCheck::Absent => WriteStep::Admit,
             BlockPresenceCheck::Nothing if view.is_stopping => WriteStep::Respond(Err(WriteError::Stopping)),
-            // Without a quorum to confirm the block, a write would find no quorum either, and the time is up.
+            // Fail instead of trying to write: the timeout has passed, and a write would find no quorum either.
             BlockPresenceCheck::Nothing => WriteStep::Respond(Err(self.not_proposed(no_quorum(view), None, view))),
         }
     }
@@ -259,8 +262,8 @@ impl WriteMachine {
             let settled = RecordedOutcome { outcome: PutOutcome::AlreadyPresent.into(), position };
             return WriteStep::Respond(Ok(CompletedWrite { settled, dag: None, number: 0 }));
         }
-        // An entry that names a pending block without its bytes would wait at each node until the block is in its
-        // store, and delay all later entries.
+        // Omit the bytes only for a `Whole` copy. With a `Pending` one, the entry would wait at each node until the
+        // block is in that node's store, and delay all later entries.
         if copy == LocalCopyState::Whole
             && let PutBytes::Here(block) = &self.bytes
         {
@@ -277,7 +280,8 @@ impl WriteMachine {
 
     /// Reports whether the bytes are durable on a quorum; `None` if unknown at the deadline.
     ///
-    /// Over a slow link the bytes may arrive after the deadline. Then the command gets as much time again.
+    /// Over a slow link the bytes may arrive after the deadline. In that case the request's timeout starts again for
+    /// submitting the command.
     pub fn spread(&mut self, outcome: Option<Result<(), PutFailure>>, view: NodeView) -> WriteStep {
         if let PutBytes::Diverted(block) = core::mem::replace(&mut self.bytes, PutBytes::Settled)
             && outcome == Some(Err(PutFailure::Full))
@@ -323,7 +327,8 @@ impl WriteMachine {
                     view,
                 ))));
             }
-            // The leader is full too. Under load, waiting puts would crowd out the deletes that free space.
+            // The block was inlined because this node is full, and the leader is full too. Fail without retrying: under
+            // load, waiting puts would crowd out the deletes that free space.
             CommandOutcome::NotProposed { reason: ProposalRejection::DiskFull, leader }
                 if matches!(self.bytes, PutBytes::InlinedInstead) =>
             {
@@ -352,7 +357,8 @@ impl WriteMachine {
         self.submit()
     }
 
-    /// Gets the bytes to the members, inlined or separately, unless they are already there.
+    /// Chooses how the block reaches the members, inlined in the entry or replicated separately, and returns the next
+    /// step. Submits the command directly if there are no bytes to send.
     fn carry(&mut self) -> WriteStep {
         match core::mem::replace(&mut self.bytes, PutBytes::Settled) {
             PutBytes::Settled | PutBytes::InlinedInstead => self.submit(),
@@ -392,12 +398,14 @@ impl WriteMachine {
         if let PutBytes::Everywhere(block) = &self.bytes
             && view.now < self.deadline
         {
-            // Some member lacks the block, or the block was deleted: the next attempt includes the bytes.
+            // The attempt without the bytes failed, perhaps because a member lacks the block or it was deleted. Retry
+            // with the bytes.
             self.bytes = PutBytes::Here(block.clone());
             return self.carry();
         }
         let until = MonotonicTime(view.now.0.saturating_add(self.pause));
-        // An attempt with too little time for a response would turn "certainly not proposed" into "unknown".
+        // Give up if too little time is left for a response: another attempt would turn a definite "not proposed" into
+        // "unknown".
         if self.deadline.0 <= until.0.saturating_add(TRY_TIME_MIN) {
             return WriteStep::Respond(Err(self.undone(self.not_proposed(not_proposed_reason, leader, view))));
         }
@@ -416,14 +424,14 @@ impl WriteMachine {
             return Ok(done);
         }
         match self.request_id {
-            // The session returns the outcome of the first command with this request id, and this was a different
-            // command.
+            // The request id was reused: the session returned the outcome of an earlier, different command.
             Some(_) => Err(WriteError::RequestIdTaken { outcome }),
             None => Err(MismatchedCommandOutcome { outcome }.into()),
         }
     }
 
-    /// The response to the client for an attempt that certainly had no effect.
+    /// Returns the error for an attempt that had no effect: `error`, or `Unknown` if an earlier attempt may have
+    /// succeeded.
     fn undone(&self, error: WriteError) -> WriteError {
         self.left_open.map_or(error, |reason| WriteError::Unknown { reason })
     }
@@ -433,7 +441,7 @@ impl WriteMachine {
     }
 }
 
-/// The outcome as the command's session gave it.
+/// Extracts the basic `Outcome` of a completed write, including a session's refusal of a pin or reference command.
 const fn session_response(done: CompletedWrite) -> Outcome {
     match done.dag {
         Some(DagOutcome::Refused { outcome }) => outcome,
@@ -461,7 +469,7 @@ const fn not_proposed_reason(reason: ProposalRejection, leader: Option<NodeId>) 
 const RETRY_PAUSE_MIN: Duration = Duration::from_millis(10);
 const RETRY_PAUSE_MAX: Duration = Duration::from_millis(200);
 
-/// The least time that must remain when a command is submitted again.
+/// The minimum time that must be left before the deadline for a command to be submitted again.
 const TRY_TIME_MIN: Duration = Duration::from_millis(250);
 
 #[cfg(test)]

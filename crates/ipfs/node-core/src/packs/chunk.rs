@@ -1,4 +1,4 @@
-//! A chunk of a catalog: pages of a dump, each prefixed with its length as u32 LE.
+//! The format of a catalog chunk object: pages of a catalog dump, each prefixed with its length as a little-endian u32.
 
 use bytes::Bytes;
 
@@ -10,7 +10,7 @@ pub fn frame(page: &[u8]) -> Vec<u8> {
     [&(page.len() as u32).to_le_bytes(), page].concat()
 }
 
-/// Takes the first page off a chunk. After a failure, nothing is left.
+/// Removes and returns the first page of `chunk`. If no complete page is left, returns `None` and empties `chunk`.
 pub fn take_page(chunk: &mut Bytes) -> Option<Bytes> {
     let whole = std::mem::take(chunk);
     let (length, rest) = whole.split_first_chunk()?;

@@ -1,13 +1,13 @@
-//! Notice objects in a cluster's prefix. They record the state at which an epoch forked from the old history, and
-//! whether that epoch has adopted the prefix.
+//! Notice objects in a cluster's bucket prefix. A forced recovery starts a new epoch; the notices record the state at
+//! which that epoch forked from the old history, and whether it has adopted the objects in the prefix.
 //!
-//! All information of a notice is in its key.
+//! A notice's key contains all of its information.
 
 use std::collections::BTreeMap;
 
 use crate::packs::manifest;
 
-/// The key of the notice that `epoch` continues the state `id`.
+/// Returns the object key of the notice that `epoch` forked from the state with the id `id`.
 #[must_use]
 pub fn fork_key(id: &str, epoch: u32) -> String {
     format!("{FORKS}/{id}-{epoch:08x}")
@@ -19,10 +19,11 @@ pub fn parse_fork(name: &str) -> Option<(u32, String)> {
     Some((epoch_of(name)?, manifest::parse_id(name.rsplit_once('-')?.0)?))
 }
 
-/// For each epoch, the state that it continues. `notices` must be in ascending order.
+/// Maps each epoch to the id of the state that it forked from. `notices` must be in ascending order.
 #[must_use]
 pub fn origins(notices: impl DoubleEndedIterator<Item = (u32, String)>) -> BTreeMap<u32, String> {
-    // A move to another prefix before the adoption adds a second notice. The earliest one counts.
+    // Insert in reverse so that an epoch's earliest notice wins. An epoch gets a second notice if the cluster moves to
+    // another prefix before adopting it.
     let mut origins = BTreeMap::new();
     origins.extend(notices.rev());
     origins
@@ -34,7 +35,7 @@ pub fn adoption_key(epoch: u32) -> String {
     format!("{ADOPTIONS}/{epoch:08x}")
 }
 
-/// The epoch at the end of the id of a checkpoint or restore point, or of the name of a notice.
+/// Parses the epoch from the hexadecimal suffix of a checkpoint id, a restore point id or a notice's name.
 #[must_use]
 pub fn epoch_of(name: &str) -> Option<u32> {
     u32::from_str_radix(name.rsplit('-').next()?, 16).ok()

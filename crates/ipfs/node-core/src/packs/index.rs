@@ -11,12 +11,12 @@ use crate::packs::layout::PackFormatError;
 pub struct Index {
     /// The length of the pack.
     pub pack_bytes: u64,
-    /// Name, offset and length of each block's bytes.
+    /// Each block's multihash, and the offset and length of its bytes in the pack.
     pub blocks: Vec<(Multihash, u32, u32)>,
 }
 
 impl Index {
-    /// The bytes of the object.
+    /// Encodes the index as the content of its bucket object.
     #[must_use]
     pub fn encode(&self) -> Bytes {
         let mut bytes = postcard::to_vec(&(VERSION, self)).expect("postcard can serialize integers and multihashes");

@@ -10,7 +10,7 @@ use futures::{TryStreamExt, future};
 /// Why an object can't be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PackFormatError {
-    /// The bytes are wrong.
+    /// The object is corrupt.
     #[error("the object in the bucket is damaged")]
     Damaged,
     /// A newer release wrote the object.
@@ -18,7 +18,7 @@ pub enum PackFormatError {
     Newer,
 }
 
-/// The name of a pack and its index, which is never used again.
+/// The id that a pack shares with its index. An id is never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct PackId(pub u128);
 
@@ -42,7 +42,8 @@ impl PackId {
     }
 }
 
-/// The lengths of the objects in `prefix`, by their parsed names. Objects with foreign names are left out.
+/// Lists the objects under `prefix`, and returns their lengths by parsed name. Objects whose names `parse` rejects are
+/// left out.
 ///
 /// # Errors
 /// The listing failed.
@@ -55,7 +56,8 @@ pub async fn list<N: Ord>(
     store.list(prefix).try_filter_map(|info| future::ok(name(&info.key).zip(Some(info.len)))).try_collect().await
 }
 
-/// The bytes of `range`; `None` if the object is missing or too short, or if no intact object can be that long.
+/// Reads `range` of an object; `None` if the object is missing or too short, or if the range ends beyond the maximum
+/// object size.
 ///
 /// Parts that the store reports as [damaged](ErrorKind::Damaged) are replaced by filler. Digests detect that like any
 /// other corruption, and the other blocks of a pack remain readable.
@@ -115,17 +117,19 @@ pub const CLUSTER_MARKER: &str = "cluster";
 /// the new cluster.
 pub const HOLDERS: &str = "holders";
 
-/// The key of the notice that a move leaves in the old prefix. It has two lines: a backup id, and the new address.
+/// The key of the notice that a cluster leaves in its old bucket prefix when it moves to a new one. It has two lines: a
+/// backup id, and the new address.
 ///
 /// The notice is obsolete if the prefix has a checkpoint or restore point with a greater id.
 pub const MOVE_NOTICE: &str = "notices/moved";
 
-/// The size limit of an object. It exceeds both a pack with the longest block, and a nearly full pack plus a block of
-/// 40 MiB.
+/// The maximum size of an object in bytes. It exceeds both a pack with the largest possible block, and a nearly full
+/// pack plus a block of 40 MiB.
 const OBJECT_BYTES_MAX: u64 = 84 << 20;
 
-/// The unit in which an encrypted object is authenticated.
+/// The size in bytes of the separately authenticated parts of an encrypted object.
 const PART_BYTES: u64 = 64 << 10;
 
-/// Replaces damaged parts. Not zero, because zeros would match the content of many blocks.
+/// The byte that replaces the unreadable parts of an object. Not zero, because zeros would match the content of many
+/// blocks.
 const FILLER: u8 = 0xa5;

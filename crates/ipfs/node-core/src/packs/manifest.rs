@@ -11,23 +11,23 @@ use serde::{Deserialize, Serialize};
 use crate::packs::chunk;
 use crate::packs::layout::{MANIFESTS, POINTS, PackFormatError};
 
-/// One state of a cluster in a repository.
+/// Describes one saved state of a cluster in a repository: a backup, checkpoint or restore point.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct BackupManifest {
-    /// The time in UTC and random digits, such as `20261229T031500Z-4f0a9c1e`.
+    /// The backup's id: a UTC time followed by random digits, such as `20261229T031500Z-4f0a9c1e`.
     pub id: String,
     /// The id of the cluster.
     pub cluster: String,
-    /// Tells apart the clusters that formed under one id, each on empty volumes. Checkpoints have none, nor have the
-    /// backups of release 0.2.0.
+    /// Distinguishes clusters that were bootstrapped with the same cluster id, each on empty volumes. Absent in
+    /// checkpoints and in the backups of release 0.2.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub formation: Option<u64>,
     /// The clusters from which this one was restored, directly or in several steps, each with the position of the
     /// restored state. Checkpoints have none, and releases up to 0.5.0 neither write nor read them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub ancestors: BTreeMap<String, Position>,
-    /// The time of the state, in seconds since 1970.
+    /// When the saved state was captured, in seconds since 1970.
     pub time: u64,
     /// The last log entry that the state reflects.
     pub position: Position,
@@ -37,7 +37,8 @@ pub struct BackupManifest {
     pub bytes: u64,
     /// Length and digest of each chunk of the catalog, or of its newest increment.
     pub chunks: Vec<(u64, String)>,
-    /// Whether a cluster stored the state in its own prefix, beside its live packs.
+    /// Whether this is a checkpoint: a state that a cluster saved in its own bucket prefix, next to the packs that it
+    /// uses.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub is_checkpoint: bool,
     /// How many of the blocks weren't stored, since the cluster had lost them.
@@ -53,7 +54,8 @@ pub struct BackupManifest {
     /// write nor read it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recheck: Option<PackRecheckProgress>,
-    /// The layers below the chunks.
+    /// The full catalog dump and the earlier increments that `chunks` builds on, oldest first. Empty if `chunks` is a
+    /// full dump.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     below: Vec<DumpLayer>,
     format: u32,
@@ -72,20 +74,21 @@ pub struct PackRecheckProgress {
 }
 
 impl PackRecheckProgress {
-    /// A record with these fields.
+    /// Creates a progress record.
     #[must_use]
     pub const fn new(number: u64, time: u64, next: u32) -> Self {
         Self { number, time, next }
     }
 }
 
-/// A dump or an increment. The fields are those of the [`BackupManifest`] that stored the chunks.
+/// One layer of a saved catalog: a full dump, or an increment on top of one. The fields are those of the
+/// [`BackupManifest`] that stored the chunks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct DumpLayer {
-    /// The id in the keys of the chunks.
+    /// The backup id that appears in the object keys of this layer's chunks.
     pub id: String,
-    /// The time of the state.
+    /// When the layer's state was captured, in seconds since 1970.
     pub time: u64,
     /// The last log entry that the state reflects.
     pub position: Position,
@@ -94,7 +97,7 @@ pub struct DumpLayer {
 }
 
 impl BackupManifest {
-    /// A backup without chunks, of a state with these numbers of blocks and bytes.
+    /// Creates a manifest with no catalog chunks yet, for a state with the given block count and total size.
     #[must_use]
     pub const fn new(id: String, cluster: String, time: u64, position: Position, (blocks, bytes): (u64, u64)) -> Self {
         Self {
@@ -117,7 +120,7 @@ impl BackupManifest {
         }
     }
 
-    /// Declares the chunks an increment over `parent`.
+    /// Marks this manifest's catalog chunks as an increment on top of the catalog of `parent`.
     pub fn build_on(&mut self, parent: &Self) {
         self.below = parent.layers();
         self.format = LAYERED_FORMAT;
@@ -147,7 +150,7 @@ impl BackupManifest {
         self.needed_chunks().find(|(key, length, _)| listing.get(key) != Some(length)).map(|(key, ..)| key)
     }
 
-    /// The time of the first layer.
+    /// Returns the time of the full catalog dump on which this state is based, in seconds since 1970.
     #[must_use]
     pub fn base(&self) -> u64 {
         self.below.first().map_or(self.time, |dump| dump.time)
@@ -189,7 +192,7 @@ pub fn id(time: u64, digits: u32) -> String {
     format!("{}-{digits:08x}", time.replace(['-', ':'], ""))
 }
 
-/// `Some` for a name with the form of an id.
+/// Returns `name` if it has the form of a backup id.
 pub fn parse_id(name: &str) -> Option<String> {
     (name.replace(|letter: char| letter.is_ascii_hexdigit(), "0") == "00000000T000000Z-00000000").then(|| name.into())
 }

@@ -18,7 +18,8 @@ pub struct OpenPack {
 }
 
 impl OpenPack {
-    /// A pack with a capacity of `bytes_max`. A longer block has a pack of its own.
+    /// Starts a pack with the block `first` and a capacity of `bytes_max`. If `first` exceeds the capacity, it is the
+    /// pack's only block.
     #[must_use]
     pub fn new(first: Block, bytes_max: usize) -> Self {
         let (encoder, header) = CarEncoder::begin(&[first.cid(Codec::RAW)]);
@@ -44,7 +45,7 @@ impl OpenPack {
         self.bytes.extend_from_slice(&body);
     }
 
-    /// The bytes of the pack, and its index.
+    /// Finishes the pack, and returns its bytes and its index.
     #[must_use]
     pub fn close(self) -> (Bytes, Index) {
         let index = Index { pack_bytes: self.bytes.len() as u64, blocks: self.blocks };
@@ -71,16 +72,16 @@ pub fn scan(pack: &[u8]) -> Index {
     Index { pack_bytes: pack.len() as u64, blocks }
 }
 
-/// `None` for the header, and for a damaged section.
+/// Parses and verifies the block in a CAR section; `None` for the CAR header or a damaged section.
 fn block_in(section: &[u8]) -> Option<(Multihash, &[u8])> {
-    // A CID has a version, a codec, a hash function, the length of the digest, and the digest.
+    // Skip the four varints that precede the CID's digest: version, codec, hash function and digest length.
     let (digest_bytes, digest) = (0..4).try_fold((0, section), |(_, rest), _| decode::usize(rest).ok())?;
     let body = digest.get(digest_bytes..)?;
     let name = *Cid::from_bytes(section.get(..section.len() - body.len())?).ok()?.multihash()?;
     name.names(body).then_some((name, body))
 }
 
-/// The most blocks in a pack.
+/// The maximum number of blocks in a pack.
 pub const BLOCKS_MAX: usize = 32_768;
 
 /// An upper limit for the length prefix of a CAR section plus the longest CID.

@@ -1,10 +1,10 @@
 //! Payloads announced by peers but not received yet.
 //!
-//! A fetch of a block starts only when no push of the block is on its way; otherwise the bytes would cross the network
-//! twice. A lost announcement has no other cost.
+//! A block is fetched only when no peer is pushing it; otherwise the bytes would cross the network twice. That
+//! duplicate transfer is the only cost of a lost announcement.
 //!
-//! Announcements and payloads take different lanes, so an announcement may come last. If the payload was refused, such
-//! an announcement would delay the fetch in vain. So the latest refusals are remembered.
+//! Announcements and payloads take different lanes, so an announcement may arrive after its payload. If the payload was
+//! refused, such an announcement would delay the fetch in vain. So the latest refusals are remembered.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +21,7 @@ pub(crate) struct AnnouncedPayloads {
     deadlines: BTreeMap<NodeId, NameMap<u64>>,
     /// For each peer, the latest refused pushes.
     refused: BTreeMap<NodeId, BTreeSet<RemoteRequestId>>,
-    /// No deadline is earlier, so that most ticks need no search.
+    /// A lower limit on all deadlines, so that most ticks can skip the search for expired ones.
     earliest: u64,
 }
 
@@ -49,14 +49,14 @@ impl AnnouncedPayloads {
         }
     }
 
-    /// Ends the wait: the payload arrived, or never will.
+    /// Stops expecting a push of block `name` from `peer`: the payload has arrived, or never will.
     pub(crate) fn end(&mut self, name: Multihash, peer: NodeId) {
         if let Some(deadlines) = self.deadlines.get_mut(&peer) {
             deadlines.swap_remove(&name);
         }
     }
 
-    /// Remembers a refused push among the latest `refused_max` of the peer.
+    /// Records a refused push, so that its late announcement is ignored. Keeps at most `refused_max` per peer.
     pub(crate) fn refuse(&mut self, ticket: RemoteRequestId, peer: NodeId, refused_max: usize) {
         let refused = self.refused.entry(peer).or_default();
         refused.insert(ticket);

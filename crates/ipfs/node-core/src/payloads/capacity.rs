@@ -5,12 +5,12 @@
 
 #[derive(Debug)]
 pub(crate) struct StoreCapacity {
-    /// The tick until which the last refused write counts as recent.
+    /// The tick until which the store counts as full after the last refused write.
     full_until: u64,
     full_ticks: u64,
-    /// Whether a write failed for lack of space, and none has succeeded in the common space since.
+    /// Whether a write failed for lack of space, and none has succeeded since without using the reserved space.
     is_short: bool,
-    /// The longest block refused since the last successful probe.
+    /// The size of the largest block that the store has refused since the last successful probe write.
     refused: Option<u32>,
 }
 
@@ -30,13 +30,14 @@ impl StoreCapacity {
         self.refused = self.refused.max(Some(length));
     }
 
-    /// A write succeeded in the common space. The block may have been short, or present already.
+    /// Records a write that succeeded without the reserved space. Leaves `refused` set, because the block may have been
+    /// small or already present.
     pub(crate) const fn accept(&mut self) {
         self.is_short = false;
     }
 
-    /// A failed probe doesn't count as a recently refused write: shorter blocks may fit, and an idle leader blocks no
-    /// put.
+    /// Records a failed probe write. It doesn't extend `full_until`: smaller blocks may still fit, and an idle leader
+    /// isn't blocking any put.
     pub(crate) const fn probe_failed(&mut self) {
         self.is_short = true;
     }

@@ -1,11 +1,11 @@
 //! Finds out when a full store has free space again, and which peers are full.
 //!
-//! Only a write tells whether a store takes a block: free bytes say nothing of quotas or open files. So a full store
-//! gets a *probe* now and then, a block of filler bytes. The refused block wouldn't do, since the store may have taken
-//! that block into its reserve.
+//! Only a write shows whether a store accepts blocks, because free space doesn't account for quotas or open-file
+//! limits. So the node periodically writes a *probe*, a block of filler bytes, to a full store. The refused block can't
+//! serve as the probe, because it may since have been written to the reserved space.
 //!
-//! Meanwhile the node repeats a *notice* to its peers. The notice is sent as a negative push receipt that belongs to no
-//! push.
+//! Meanwhile the node repeatedly sends its peers a *notice* that its store is full. The notice is sent as a negative
+//! push receipt that belongs to no push.
 
 use std::collections::BTreeMap;
 
@@ -18,14 +18,14 @@ use crate::payloads::tickets::RequestIdAllocator;
 
 #[derive(Debug)]
 pub(crate) struct CapacityMonitor<P> {
-    /// Ticks between two probes, and between two notices.
+    /// The interval in ticks between probe writes, and between full-store notices to the peers.
     interval: u64,
     /// The tick of the next probe and notice; none while the store has free space.
     due: Option<u64>,
-    /// The last probe, unless it was stored. Reusing it avoids hashing a new one.
+    /// The last probe block, unless it was stored. It is reused to avoid hashing a new one.
     probe: Option<P>,
     is_probing: bool,
-    /// The tick at which each peer's last notice expires.
+    /// The tick at which each peer's last full-store notice expires.
     full_peers: BTreeMap<NodeId, u64>,
 }
 
@@ -34,7 +34,8 @@ impl<P: Payload> CapacityMonitor<P> {
         Self { interval: interval.max(1), due: None, probe: None, is_probing: false, full_peers: BTreeMap::new() }
     }
 
-    /// While the store is full: begins the next probe interval if it is due, and returns the notice for the peers.
+    /// Returns the full-store notice for the peers if one is due, and schedules the next. Call only while the store is
+    /// full.
     pub(crate) fn next_notice(&mut self, now: u64, tickets: &RequestIdAllocator) -> Option<ExchangeMessage> {
         if self.due.is_some_and(|due| now < due) {
             return None;
@@ -50,7 +51,7 @@ impl<P: Payload> CapacityMonitor<P> {
         }))
     }
 
-    /// A new block about as long as the refused block, unless a probe is in progress.
+    /// Returns a probe block of about `refused` bytes to write to the store; `None` if a probe is already in progress.
     pub(crate) fn begin_probe(
         &mut self,
         refused: u32,
@@ -100,14 +101,16 @@ impl<P: Payload> CapacityMonitor<P> {
     }
 }
 
-/// The counter in the ticket of a notice. No push uses this number.
+/// The request number that marks a push receipt as a full-store notice. No real push uses this number.
 pub(crate) const NOTICE_COUNTER: u64 = u64::MAX;
 
-/// A notice is valid for this many intervals, since the next notice may be lost.
+/// The number of probe intervals for which a peer's full-store notice stays valid. More than one, because the next
+/// notice may be lost.
 const NOTICE_INTERVALS: u64 = 3;
 
-/// The boot nonce and the counter, which make a probe unique.
+/// The minimum size of a probe block in bytes: enough for the boot nonce and the counter that make it unique.
 const PROBE_BYTES_MIN: u32 = 16;
 
-/// The default maximum block size. Probes are no larger, because the consensus loop hashes them.
+/// The maximum size of a probe block in bytes, equal to the default block size limit. Probes are limited because the
+/// consensus loop hashes them.
 const PROBE_BYTES_MAX: u32 = 2 << 20;

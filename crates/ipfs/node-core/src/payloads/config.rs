@@ -1,110 +1,123 @@
-//! Limits and timeouts of an exchange.
+//! Limits and timeouts of payload replication.
 
 use thiserror::Error;
 
-/// Limits and timeouts of an exchange; all times are in ticks of the node's loop.
+/// Limits and timeouts of a `PayloadExchange`. All times are in ticks of the node's loop.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PayloadExchangeConfig {
-    /// Unacknowledged payload bytes in the bulk lane to one peer. A full lane is skipped unless the quorum may need the
-    /// peer; in that case puts queue for capacity in the lane. One push may exceed the limit. Pushes that the peer
-    /// refuses or doesn't acknowledge lower the limit, down to single pushes with pauses of up to eight times
-    /// `retry_ticks`.
+    /// The maximum number of unacknowledged payload bytes in the bulk lane to one peer. A full lane is skipped unless
+    /// the quorum may need the peer; in that case puts queue for capacity in the lane. One push may exceed the limit.
+    /// Pushes that the peer refuses or doesn't acknowledge lower the limit, down to single pushes with pauses of up to
+    /// eight times `retry_ticks`.
     pub lane_bytes_max: u64,
-    /// Open puts at this node; further puts are refused.
+    /// The maximum number of puts in progress at this node; further puts are refused.
     pub puts_max: usize,
-    /// Payload bytes of open puts, kept in memory until the puts are closed; further puts are refused. The local write
-    /// of a put waits while the store's backlog would exceed this limit plus `arriving_bytes_max`.
+    /// The maximum total payload size of the puts in progress, whose bytes are kept in memory until the puts are
+    /// closed; further puts are refused. The local write of a put waits while the store's backlog would exceed this
+    /// limit plus `arriving_bytes_max`.
     pub put_bytes_max: u64,
     /// How long a put waits for its quorum. While bytes of its block are on their way, it waits longer: up to `grace_ticks`.
     pub put_ticks_max: u64,
-    /// How long a push waits for its receipt before the put turns to other peers.
+    /// How long a put waits for a peer to acknowledge a pushed payload before it turns to other peers.
     pub push_ticks_max: u64,
     /// The pause before a failed operation is repeated.
     pub retry_ticks: u64,
-    /// Announced pushes remembered per peer; further announcements are ignored. As many refused pushes are remembered.
+    /// The maximum number of announced pushes remembered per peer; further announcements are ignored. The same limit
+    /// applies to refused pushes.
     pub announced_max: usize,
-    /// Payload bytes being written at the same time, besides this node's open puts; beyond the limit, pushes from peers are refused.
+    /// The maximum number of payload bytes being written at once, not counting this node's own puts. Beyond the limit,
+    /// pushes from peers are refused.
     pub arriving_bytes_max: u64,
-    /// Staged payload bytes: stored or being written on this node, but named by no entry and no row. Beyond the limit,
-    /// pushes are refused and the oldest staged blocks are evicted. Puts of this node (at most `put_bytes_max`) and
-    /// payloads fetched for entries at the gate come on top.
+    /// The maximum total size of staged blocks: those stored or being written on this node that neither a log entry nor
+    /// the catalog references. Beyond the limit, pushes are refused and the oldest staged blocks are evicted. Puts of
+    /// this node (at most `put_bytes_max`) and payloads fetched for entries waiting to be appended may exceed the
+    /// limit.
     ///
     /// Stored blocks that lose their entry, or are found after a restart, count only as far as they fit. The others block
     /// no put, and are evicted after `evict_ticks_min`, or after `grace_ticks` if the sweep found them.
     pub staged_bytes_max: u64,
-    /// Number of staged blocks; the same rules apply (puts may add up to `puts_max`).
+    /// The maximum number of staged blocks, under the same rules as `staged_bytes_max`. This node's puts may add up to
+    /// `puts_max` more.
     pub staged_blocks_max: usize,
-    /// The minimum age at which a staged block may be evicted, so that receipts stay valid for a while.
+    /// The minimum age at which a staged (stored but unreferenced) block may be evicted, so that the acknowledgement of
+    /// its push stays valid for a while.
     pub evict_ticks_min: u64,
-    /// How long an unneeded staged block is kept. Must exceed `put_ticks_max` plus `push_ticks_max`, so that no receipt
-    /// outlives its block.
+    /// How long a stored block that nothing references is kept. Must exceed `put_ticks_max` plus `push_ticks_max`, so
+    /// that a block isn't deleted while a put still relies on its acknowledgement.
     pub grace_ticks: u64,
-    /// Deletions and row queries in progress at the same time.
+    /// The maximum number of blocks that are being deleted, or checked against the catalog for deletion, at once.
     pub reclaims_max: usize,
-    /// Deleted blocks that still wait for log compaction; beyond the limit, compaction is requested even if a lagging
-    /// member then needs a snapshot.
+    /// The maximum number of deleted blocks whose space can't be freed until the log is compacted; beyond the limit,
+    /// compaction is requested even if a lagging member then needs a snapshot.
     pub deleted_blocks_max: usize,
     /// How long proposals of new blocks are refused after a write failed for lack of space. Also the interval of the
     /// probes for free space.
     pub full_ticks: u64,
     /// The store counts as stalled when payload writes are in progress and none has ended for this many ticks.
     pub stall_ticks: u64,
-    /// Fetches in flight for entries waiting at the gate. More than 16 are used only while peers respond promptly.
+    /// The maximum number of concurrent fetches for entries that are waiting to be appended. More than 16 are used only
+    /// while peers respond promptly.
     pub gate_fetches_max: usize,
-    /// Bytes in flight for the gate; one fetch is always allowed.
+    /// The maximum number of bytes being fetched for entries that are waiting to be appended. One fetch is always
+    /// allowed.
     pub gate_fetch_bytes_max: u64,
-    /// Fetches in flight for repairs and proposals. More than 16 are used only while peers respond promptly.
-    pub other_fetches_max: usize,
-    /// Bytes in flight for repairs and proposals; one fetch is always allowed.
-    pub other_fetch_bytes_max: u64,
-    /// Fetches in flight for a snapshot, in addition to the other fetches. More than 32 are used only while peers
+    /// The maximum number of concurrent fetches for repairs and proposals. More than 16 are used only while peers
     /// respond promptly.
+    pub other_fetches_max: usize,
+    /// The maximum number of bytes being fetched for repairs and proposals; one fetch is always allowed.
+    pub other_fetch_bytes_max: u64,
+    /// The maximum number of concurrent fetches for a snapshot, in addition to the other fetches. More than 32 are used
+    /// only while peers respond promptly.
     pub snapshot_fetches_max: usize,
-    /// Bytes in flight for a snapshot; one fetch is always allowed.
+    /// The maximum number of bytes being fetched for a snapshot; one fetch is always allowed.
     pub snapshot_fetch_bytes_max: u64,
-    /// Average number of bytes fetched for a snapshot per tick.
+    /// The rate limit for fetching a snapshot's payloads, in average bytes per tick.
     pub snapshot_tick_bytes_max: u64,
-    /// Missing payloads of a snapshot wanted at the same time.
+    /// The maximum number of a snapshot's missing payloads that are queued or being fetched at once.
     pub snapshot_names_max: usize,
-    /// Rows per chunk of a snapshot. A receiver keeps two chunks in memory.
+    /// The maximum number of block records in one snapshot chunk. A receiver keeps two chunks in memory.
     pub chunk_rows_max: usize,
-    /// Bytes of the blocks named by one chunk. A receiver may hold this many bytes without rows, beyond
-    /// `staged_bytes_max`.
+    /// The maximum total size of the blocks that one snapshot chunk references. A receiver may exceed
+    /// `staged_bytes_max` by this much for blocks that aren't in its catalog yet.
     pub chunk_payload_bytes_max: u64,
-    /// Snapshots exported at the same time; further members have to ask again later.
+    /// The maximum number of snapshots exported at once; further members have to ask again later.
     pub exports_max: usize,
-    /// How long an export, and the log after the export, is kept for a receiver without progress (no request for rows,
-    /// no report of received payloads). A dead or stuck receiver holds back compaction no longer than this.
+    /// How long a snapshot export, and the log entries that follow it, are kept for a receiver that makes no progress
+    /// (it neither requests a chunk nor reports received payloads). A dead or stuck receiver delays compaction no
+    /// longer than this.
     pub export_ticks_max: u64,
-    /// Log entries kept for an export in progress; beyond the limit the receiver needs a newer snapshot. Must exceed
-    /// the number of entries applied while the rows are read; otherwise a receiver catches up only when writers slow
-    /// down. The same limit holds for the number of blocks that these entries delete.
+    /// The maximum number of log entries retained for a snapshot export; beyond the limit the receiver needs a newer
+    /// snapshot. Must exceed the number of entries applied while the snapshot is transferred; otherwise a receiver
+    /// catches up only when writers slow down. The same limit holds for the number of blocks that these entries delete.
     pub pinned_entries_max: u64,
-    /// Bytes of the kept log entries and of the blocks that they delete; visible blocks in the store don't count. Once
-    /// these bytes and the bytes put by the entries both exceed the limit, the receiver needs a newer snapshot.
+    /// The maximum total size of the log entries retained for a snapshot export and of the blocks that they delete;
+    /// blocks still in the catalog don't count. Once this total and the size of the blocks put by those entries both
+    /// exceed the limit, the receiver needs a newer snapshot.
     pub pinned_payload_bytes_max: u64,
     /// How long a peer may take to respond to a fetch before another peer is asked, and how long an announced push
     /// delays a fetch of the same block.
     pub fetch_ticks_max: u64,
-    /// Names leased for entries held at the gate; entries beyond the limit are considered once the gate has moved.
+    /// The maximum number of blocks leased for entries that are waiting to be appended. Entries beyond the limit are
+    /// considered once earlier ones have been admitted.
     pub gate_names_max: usize,
-    /// Proposals waiting for payloads; further proposals are refused.
+    /// The maximum number of proposals waiting for payloads; further proposals are refused.
     pub proposals_max: usize,
     /// How long a proposal waits for its payloads.
     pub proposal_ticks_max: u64,
-    /// Repairs in progress; further repairs are refused.
+    /// The maximum number of block repairs in progress; further repairs are refused.
     pub repairs_max: usize,
     /// How long a repair is attempted.
     pub repair_ticks_max: u64,
-    /// Payloads read for peers at the same time; further fetches get a busy response.
+    /// The maximum number of payloads read for peers at the same time; further fetches get a busy response.
     pub serves_max: usize,
-    /// Bytes read for peers at the same time; one read is always allowed.
+    /// The maximum number of bytes read for peers at the same time; one read is always allowed.
     pub serve_bytes_max: u64,
-    /// Bytes of inlined bodies not yet written to the store; at the limit the node pauses applying.
+    /// The maximum total size of inlined blocks not yet written to the store. At the limit, the node pauses applying
+    /// entries.
     pub inline_bytes_max: u64,
-    /// Names per page of the sweep through the store after start-up.
+    /// The number of blocks listed per page by the startup sweep, which searches the store for orphaned blocks.
     pub sweep_page: usize,
-    /// Ticks between two pages of the sweep.
+    /// The pause in ticks between two pages of the startup sweep for orphaned blocks.
     pub sweep_ticks: u64,
 }
 
@@ -112,13 +125,13 @@ pub struct PayloadExchangeConfig {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ConfigError {
-    /// Receipts would outlive their blocks.
+    /// `grace_ticks` is so short that a pushed block could be deleted while a put still relies on its acknowledgement.
     #[error("grace_ticks must be greater than put_ticks_max plus push_ticks_max")]
     GraceTooShort,
     /// A limit of zero would stop all progress.
     #[error("{name} must not be zero")]
     Zero {
-        /// The field.
+        /// The name of the setting that is zero.
         name: &'static str,
     },
 }

@@ -1,6 +1,6 @@
-//! A map by block name that finds the last changed name again without hashing.
+//! A map keyed by multihash that remembers where the last modified key is, to find it again without hashing.
 //!
-//! One event looks its block up several times.
+//! Handling one event looks up the same block several times.
 
 use blockraft_blocks::Multihash;
 use blockraft_types::BootNonce;
@@ -10,7 +10,7 @@ use crate::payloads::seeded_map::{NameMap, seeded_map, shrink};
 #[derive(Debug)]
 pub(crate) struct CursorMap<V> {
     map: NameMap<V>,
-    /// The index of the last changed value. Only a guess: each use compares the name.
+    /// The index of the last modified value. It may be stale, so each use compares the key.
     cursor: usize,
 }
 

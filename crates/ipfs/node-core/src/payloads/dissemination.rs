@@ -4,10 +4,11 @@
 //! every active configuration, including the leader.
 //!
 //! Pushes are advisory: a full lane is skipped, and the peer fetches the payload when the entry arrives. A put queues
-//! for capacity only in the leader's lane, or in all full lanes while the expected holders form no quorum.
+//! for capacity only in the leader's lane, or in all full lanes while the members expected to store the block form no
+//! quorum.
 //!
-//! The local write waits while the store has a large backlog. A put at a follower can end without that write; the gate then
-//! fetches the block. On a full disk, the pushes wait for the local write to succeed.
+//! The local write waits while the store has a large backlog. A put at a follower can end without that write; the block
+//! is then fetched when its entry arrives. On a full disk, the pushes wait for the local write to succeed.
 
 mod placement;
 
@@ -40,7 +41,8 @@ pub(crate) struct PayloadDisseminator<P> {
     puts: SeededMap<PutId, OpenPut>,
     unwritten: WriteQueue,
     pushes: SeededMap<u64, InFlightPush>,
-    /// The pushes whose bytes the lanes still hold. They can outlive their put, which ends once a quorum has the block.
+    /// The numbers of the pushes that are still being sent, by block and peer. A push can outlive its put, which ends
+    /// once a quorum has the block.
     sending: SeededMap<(Multihash, NodeId), u64>,
     lanes: BTreeMap<NodeId, PeerPushQueue>,
     bytes: u64,
@@ -51,12 +53,12 @@ pub(crate) struct PayloadDisseminator<P> {
 #[derive(Debug)]
 struct PayloadTransfer<P> {
     payload: P,
-    /// In ascending order.
+    /// The puts that share this transfer, in ascending order of id.
     puts: SmallVec<PutId, 1>,
     placement: BlockPlacement,
     /// Whether all of `puts` were reported as ready.
     is_ready: bool,
-    /// The position in `PayloadDisseminator::unwritten`.
+    /// The block's position in `PayloadDisseminator::unwritten`, while its local write hasn't started.
     queue_position: Option<QueuePosition>,
     is_local_pending: bool,
 }
@@ -80,20 +82,20 @@ struct InFlightPush {
     to: NodeId,
     name: Multihash,
     length: u32,
-    /// The tick at which the current stage began; `u64::MAX` once found overdue.
+    /// The tick at which the push entered its current stage; `u64::MAX` once it has been marked as overdue.
     since: u64,
     stage: PushStage,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum PushStage {
-    /// The lane holds the bytes.
+    /// The lane is still sending the bytes.
     Sending,
-    /// The lane has finished, and only the receipt is missing.
+    /// All bytes were sent, and the peer's acknowledgement is outstanding.
     Sent,
 }
 
-/// The context of a step.
+/// The parts of the exchange that the disseminator uses while it handles one event.
 #[derive(Debug)]
 pub(crate) struct DisseminationContext<'a, P> {
     pub(crate) now: u64,
@@ -118,7 +120,7 @@ impl<P: Payload> PayloadDisseminator<P> {
         }
     }
 
-    /// Whether the lane to `peer` still holds the bytes of a push of `name`, also of a put that has ended.
+    /// Whether block `name` is still being pushed to `peer`, even if its put has ended.
     pub(crate) fn is_sending(&self, name: Multihash, peer: NodeId) -> bool {
         self.sending.contains_key(&(name, peer))
     }
@@ -153,9 +155,10 @@ impl<P: Payload> PayloadDisseminator<P> {
         self.advance(name, round);
     }
 
-    /// Begins waiting local writes, after a put or a store operation of the block `name`.
+    /// Starts as many queued local writes as the store's backlog allows. Called after a put of block `name`, or a store
+    /// operation on it.
     ///
-    /// The backlog of the store has a limit of its own, because a write holds its payload even after the put has closed.
+    /// The backlog has a limit of its own, because a write keeps its payload in memory even after the put has closed.
     pub(crate) fn write_waiting(&mut self, name: Multihash, round: &mut DisseminationContext<'_, P>) {
         if !self.unwritten.is_empty() && round.ledger.needs_no_write(name) {
             self.write(name, round);
@@ -166,7 +169,7 @@ impl<P: Payload> PayloadDisseminator<P> {
         }
     }
 
-    /// Hands the payload to the ledger, if the local write is waiting.
+    /// Starts the local write of block `name` through the ledger, if that write is still queued.
     fn write(&mut self, name: Multihash, round: &mut DisseminationContext<'_, P>) {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
         let Some(queue_position) = transfer.queue_position.take() else { return };
@@ -178,7 +181,8 @@ impl<P: Payload> PayloadDisseminator<P> {
         round.ledger.store(transfer.payload.clone(), PayloadWaiter::Put, WriteSpaceAllowance::Common, round.out);
     }
 
-    /// The staged blocks and bytes of this node, with the puts whose local write hasn't begun.
+    /// Returns the number and total size of this node's staged (stored but unreferenced) blocks, including puts whose
+    /// local write hasn't started.
     pub(crate) fn staged(&self, ledger: &BlockLedger<P>) -> (usize, u64) {
         let (blocks, bytes) = ledger.staged();
         (blocks + self.unwritten.len(), bytes + self.unwritten.bytes())
@@ -234,7 +238,7 @@ impl<P: Payload> PayloadDisseminator<P> {
         }
     }
 
-    /// Handles a receipt for the push `counter` of this process.
+    /// Handles a peer's acknowledgement or refusal of push number `counter`.
     pub(crate) fn receipt(
         &mut self,
         from: NodeId,
@@ -305,9 +309,10 @@ impl<P: Payload> PayloadDisseminator<P> {
         self.advance_all(round);
     }
 
-    /// Reacts to a changed leader, configuration or connection.
+    /// Re-evaluates all transfers after the leader, the membership or a connection has changed.
     pub(crate) fn advance_all(&mut self, round: &mut DisseminationContext<'_, P>) {
-        // A block that is on its way to all members can only become ready.
+        // Skip a transfer that has already been pushed to all members, unless it now has a quorum: there is nothing
+        // else to do for it.
         let may_move = |PayloadTransfer { placement, is_ready, .. }: &PayloadTransfer<P>| {
             !is_ready
                 && (!placement.reaches(round.view.targets()) || round.view.may_propose(|node| placement.holds(node)))
@@ -321,8 +326,8 @@ impl<P: Payload> PayloadDisseminator<P> {
         let is_overdue = |push: &InFlightPush| push.since.saturating_add(round.config.push_ticks_max) <= round.now;
         for counter in sorted_keys(&self.pushes, is_overdue) {
             let Some(push) = self.pushes.get(&counter).copied() else { continue };
-            // Bytes that the lane still holds keep counting against its limit; otherwise a stalled peer would cost more
-            // and more memory.
+            // Fail an overdue push only if it was fully sent. One that is still being sent keeps counting against the
+            // lane's limit; otherwise a stalled peer would use more and more memory.
             if push.stage == PushStage::Sent {
                 self.lanes.entry(push.to).or_default().wasted(push.length, round.now, round.config);
                 self.fail_push(counter, round);
@@ -339,13 +344,14 @@ impl<P: Payload> PayloadDisseminator<P> {
             }
         }
         self.lanes.values_mut().for_each(|lane| lane.tick(round.now));
-        // Overdue pushes have freed capacity, and pauses may have ended.
+        // Start queued pushes: failing overdue pushes has freed lane capacity, and backoff pauses may have ended.
         let queues = self.lanes.iter().filter(|(_, lane)| !lane.waiting.is_empty());
         for peer in queues.map(|(peer, _)| *peer).collect::<Vec<_>>() {
             self.fill(peer, round);
         }
         let late = |put: &OpenPut| put.stage == PutStage::Waiting && round.now >= put.deadline;
-        // As long as bytes of the block are on their way, the put may succeed. A receipt mustn't outlive the staged block.
+        // Extend a put's deadline while its block is still being sent, but only so far that peers can't yet have
+        // deleted the copies that they acknowledged.
         let last = round.config.grace_ticks - round.config.push_ticks_max - round.config.put_ticks_max;
         let should_continue =
             |put: &OpenPut| round.now < put.deadline.saturating_add(last) && self.may_arrive(put.name, round.view);
@@ -406,11 +412,12 @@ impl<P: Payload> PayloadDisseminator<P> {
         self.lanes.iter().map(|(peer, lane)| lane.status(*peer)).collect()
     }
 
-    /// Moves a transfer as far as possible.
+    /// Starts or queues the pushes that block `name` still needs, and reports its puts as ready once a quorum has
+    /// stored it.
     fn advance(&mut self, name: Multihash, round: &mut DisseminationContext<'_, P>) {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
         if transfer.placement.reaches(round.view.targets()) {
-            // No member is left to push to, or to queue for.
+            // Every connected member already has the block or a push in flight, so only check for a quorum.
             return transfer.tell_ready(&mut self.puts, round);
         }
         if let Some(last) = round.now.checked_sub(round.config.retry_ticks.max(1)) {
@@ -426,7 +433,7 @@ impl<P: Payload> PayloadDisseminator<P> {
     fn push_to_free_lanes(&mut self, name: Multihash, round: &mut DisseminationContext<'_, P>) {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
         if round.ledger.is_full() && !transfer.placement.holds(round.view.me()) {
-            // The local write will probably fail, and the put with it.
+            // Don't push yet: the store is full, so the local write will probably fail, and the put with it.
             return;
         }
         let length = transfer.payload.length();
@@ -436,7 +443,7 @@ impl<P: Payload> PayloadDisseminator<P> {
                 continue;
             }
             if let Some(&counter) = self.sending.get(&(name, peer)) {
-                // A push from an earlier put of the same block is still in flight.
+                // Don't send a second copy: a push from an earlier put of the same block is still in flight.
                 transfer.placement.set_ask(peer, StoreRequestState::Late { counter });
                 continue;
             }
@@ -453,9 +460,10 @@ impl<P: Payload> PayloadDisseminator<P> {
         }
     }
 
-    /// Queues the put for the leader's skipped lane, and for all skipped lanes if the current and expected holders form
-    /// no quorum. The expected holders are this node while its store makes progress, and peers with a push on a lane
-    /// that hasn't recently wasted one. A queued push doesn't count: the peer of that lane may have stalled.
+    /// Queues the block on lanes that were skipped because they were full: always on the leader's lane, and on all of
+    /// them if the members that have or are expected to get the block form no quorum. Expected are this node while its
+    /// store makes progress, and peers with a push in flight whose last push didn't fail. A queued push doesn't count,
+    /// because that peer may have stalled.
     fn queue_where_needed(&mut self, name: Multihash, round: &mut DisseminationContext<'_, P>) {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
         let is_expected = |node| match transfer.placement.ask(node) {
@@ -550,7 +558,8 @@ impl<P> PayloadTransfer<P> {
         if !round.view.may_propose(|node| self.placement.holds(node)) {
             return;
         }
-        // A peer without a push fetches the block when the entry arrives, and a later push would be a second copy.
+        // Cancel the queued pushes. Those peers fetch the block when the entry arrives, so a later push would be a
+        // duplicate.
         self.placement.leave_queues();
         if core::mem::replace(&mut self.is_ready, true) {
             return;
@@ -560,7 +569,7 @@ impl<P> PayloadTransfer<P> {
                 && put.stage == PutStage::Waiting
             {
                 put.stage = PutStage::Ready;
-                // `collect` would sort the holders in a list of their own first.
+                // Use `extend` rather than `collect`, which would first allocate and sort a temporary vector.
                 let mut holders = BTreeSet::new();
                 holders.extend(self.placement.holders());
                 round.out.push(ExchangeEffect::PutReady { op: *op, holders });
@@ -569,7 +578,8 @@ impl<P> PayloadTransfer<P> {
     }
 }
 
-/// The keys of the values that `picks` accepts, in ascending order, which doesn't depend on earlier removals.
+/// Returns the keys whose values `picks` accepts. They are sorted, so that the order doesn't depend on earlier removals
+/// from the map.
 fn sorted_keys<K: Ord + Copy, V>(map: &SeededMap<K, V>, picks: impl Fn(&V) -> bool) -> Vec<K> {
     let mut keys: Vec<K> = map.iter().filter(|(_, value)| picks(value)).map(|(key, _)| *key).collect();
     keys.sort_unstable();

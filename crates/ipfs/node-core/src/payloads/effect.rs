@@ -10,10 +10,10 @@ use crate::payloads::manifest::{SnapshotChunk, SnapshotManifest};
 use crate::payloads::message::ExchangeMessage;
 use crate::payloads::ticket::{CatalogQueryId, PeerReadId, PendingProposalId, PutId, SnapshotExportId};
 
-/// A request to the shell.
+/// An action that the exchange asks its caller (the shell) to perform.
 ///
-/// Per name, at most one of `Store`, `Stat` and `Delete` is in progress, so the shell may perform effects of different
-/// names in any order and concurrently.
+/// At most one `Store`, `Stat` or `Delete` is in progress per block, so the caller may perform effects for different
+/// blocks in any order and concurrently.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ExchangeEffect<P> {
     /// Write the payload; respond with `Stored` once it is durable, never earlier.
@@ -35,101 +35,103 @@ pub enum ExchangeEffect<P> {
         /// The block.
         name: Multihash,
     },
-    /// List the store in the order of names; respond with `StoreListed`.
+    /// List a page of the store's blocks in multihash order; respond with `StoreListed`.
     ListStore {
-        /// The last name of the previous page.
+        /// The last multihash of the previous page.
         after: Option<Multihash>,
-        /// The maximum number of names.
+        /// The maximum number of blocks to list.
         limit: usize,
     },
-    /// Find the names without a row, in the state and in the rows imported beside the state; respond with
+    /// Find out which of these blocks are in neither the catalog nor a snapshot being imported; respond with
     /// `RowsChecked`.
     CheckRows {
         /// Identifies the query.
         ticket: CatalogQueryId,
-        /// The names.
+        /// The multihashes of the blocks to look up.
         names: Vec<Multihash>,
     },
 
-    /// Send over the control lane, or drop.
+    /// Send a message over the control lane. The message may be dropped if it can't be sent.
     Send {
         /// The peer.
         to: NodeId,
         /// The message.
         message: ExchangeMessage,
     },
-    /// Send over the bulk lane behind a [`BulkTransferHeader::Push`](crate::payloads::message::BulkTransferHeader::Push); respond with
-    /// `PushEnded`.
+    /// Send the payload over the bulk lane, preceded by a
+    /// [`BulkTransferHeader::Push`](crate::payloads::message::BulkTransferHeader::Push); respond with `PushEnded`.
     Push {
         /// The peer.
         to: NodeId,
-        /// The push.
+        /// The id of the push.
         ticket: RemoteRequestId,
         /// The block.
         payload: P,
     },
-    /// Read the block and send it over the bulk lane behind a
+    /// Read the block and send it over the bulk lane, preceded by a
     /// [`BulkTransferHeader::Fetched`](crate::payloads::message::BulkTransferHeader::Fetched); respond with `Served`.
     Serve {
         /// The peer.
         to: NodeId,
-        /// The read.
+        /// The id of this read, to be reported in `Served`.
         serve: PeerReadId,
-        /// The ticket of the peer's fetch.
+        /// The id of the peer's fetch request.
         ticket: RemoteRequestId,
         /// The block.
         name: Multihash,
     },
 
-    /// Take a consistent view of the state machine's state, from now or later; respond with `ExportReady`.
+    /// Open a consistent view of the catalog for a snapshot export, as of now or later; respond with `ExportReady`.
     OpenExport {
-        /// The snapshot.
+        /// The id of the snapshot export.
         export: SnapshotExportId,
     },
-    /// Read rows of a snapshot and send them over the bulk lane behind a
+    /// Read a chunk of a snapshot's block records and send it over the bulk lane, preceded by a
     /// [`BulkTransferHeader::Chunk`](crate::payloads::message::BulkTransferHeader::Chunk); respond with `ChunkSent`.
     SendChunk {
         /// The peer.
         to: NodeId,
-        /// The snapshot.
+        /// The id of the snapshot export.
         export: SnapshotExportId,
-        /// The snapshot's ticket as known to the peer.
+        /// The id by which the peer knows the export.
         remote: RemoteRequestId,
-        /// The last name already sent.
+        /// The multihash of the last block already sent; `None` for the first chunk.
         after: Option<Multihash>,
-        /// The maximum number of rows.
+        /// The maximum number of block records in the chunk.
         rows_max: usize,
-        /// The maximum number of bytes in the named blocks, exceeded by at most one block.
+        /// The maximum total size of the blocks that the chunk references. It may be exceeded by one block.
         payload_bytes_max: u64,
     },
-    /// Release a snapshot.
+    /// Release the catalog view of a snapshot export.
     CloseExport {
-        /// The snapshot.
+        /// The id of the snapshot export.
         export: SnapshotExportId,
     },
-    /// Write rows beside the state machine's state; respond with `ChunkImported`. Rows without an `after` begin a new
-    /// snapshot. Earlier imported rows in the same range are replaced.
+    /// Write a snapshot chunk to the catalog's inactive slot, leaving the live state untouched; respond with
+    /// `ChunkImported`. A chunk without `after` begins a new snapshot. Previously imported records in the same range
+    /// are replaced.
     ImportChunk {
-        /// The rows. All named blocks are durable on this node, except blocks in a bucket, and blocks of which no
-        /// member has a good copy.
+        /// The chunk. All blocks that it references are durable on this node, except blocks in a bucket, and blocks of
+        /// which no member has a good copy.
         chunk: SnapshotChunk,
     },
-    /// All rows are imported: make the import durable; respond with `ImportSealed`.
+    /// All chunks of the snapshot are imported: make them durable; respond with `ImportSealed`.
     SealImport {
         /// The manifest of the imported snapshot.
         manifest: SnapshotManifest,
     },
-    /// The snapshot is complete and durable beside the state: offer the snapshot to consensus. The outcome comes back
-    /// as an input.
+    /// The imported snapshot is complete and durable: offer it to Raft for installation. The outcome is reported as
+    /// `SnapshotInstalled` or `SnapshotUnneeded`.
     SnapshotComplete {
         /// The manifest of the snapshot.
         manifest: SnapshotManifest,
     },
-    /// Delete the data beside the state, an unneeded snapshot or the previous state; respond with `ImportCleared` if
-    /// any data was deleted.
+    /// Empty the catalog's inactive slot, which holds an unneeded snapshot or the state that a snapshot replaced;
+    /// respond with `ImportCleared` if any data was deleted.
     ClearImport,
-    /// No reachable peer has a block named by two successive snapshots. The search continues while a member is down.
-    /// Otherwise the snapshot is installed without such blocks, and this effect is repeated after the installation.
+    /// No reachable peer has a block that is referenced by two successive snapshots. The search continues while a
+    /// member is down. Otherwise the snapshot is installed without such blocks, and this effect is repeated after the
+    /// installation.
     SnapshotStuck {
         /// The block.
         name: Multihash,
@@ -139,16 +141,16 @@ pub enum ExchangeEffect<P> {
 
     /// The payload is durable on a commit quorum, including the leader: propose the put, then close the put.
     PutReady {
-        /// The put.
+        /// The id of the put.
         op: PutId,
         /// The nodes with a durable copy.
         holders: BTreeSet<NodeId>,
     },
     /// The put was not proposed and never will be; the put is closed.
     PutFailed {
-        /// The put.
+        /// The id of the put.
         op: PutId,
-        /// The reason.
+        /// Why the put failed.
         reason: PutFailure,
     },
     /// All payloads of the proposal are durable on this node and leased: the proposal may enter the log.
@@ -160,15 +162,15 @@ pub enum ExchangeEffect<P> {
     ProposalRefused {
         /// The proposal.
         ticket: PendingProposalId,
-        /// The reason.
+        /// Why the proposal was refused.
         reason: ProposalRefusal,
     },
-    /// A payload needed by entries at the gate is durable now: call `reserve_append` again.
+    /// Entries that were waiting for a payload may be admitted to the log now: call `reserve_append` again.
     GateMoved,
-    /// The body of an `InlineApplied` is durable in the store. Without an earlier `Store`, the block was already
-    /// durable.
+    /// The block reported by an `InlineApplied` input is durable in the store. If no `Store` effect preceded this one,
+    /// the block was already durable.
     InlineStored {
-        /// The entry with the body.
+        /// The index of the entry that inlines the block.
         index: LogIndex,
         /// The block.
         name: Multihash,
@@ -197,9 +199,10 @@ pub enum ExistingCopyPolicy {
 /// The space available to a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WriteSpaceAllowance {
-    /// The space for puts.
+    /// Only the ordinary free space, excluding the reserve.
     Common,
-    /// The reserved space as well: an entry names the block, and no later entry can proceed until the block is stored.
+    /// The reserved space as well. For a block that a log entry references, because no later entry can proceed until
+    /// the block is stored.
     Reserve,
 }
 
@@ -246,7 +249,7 @@ pub enum ProposalRefusal {
     /// The local store is full and lacks a payload.
     #[error("the local store is full")]
     StoreFull,
-    /// A named length differs from the length of the block.
+    /// The length that the proposal declares for a block differs from the block's actual length.
     #[error("the declared length doesn't match the block")]
     Length,
     /// The local store takes no writes any more.

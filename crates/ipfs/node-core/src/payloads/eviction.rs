@@ -1,8 +1,8 @@
 //! Evicts local copies of blocks that are also in a bucket.
 //!
-//! The caller looks up in the catalog, outside the loop, which blocks are in packs. So an eviction has two steps: the
-//! ledger starts watching the blocks before that lookup, and afterwards evicts only those that nothing has touched in
-//! between.
+//! The caller looks up in the catalog, outside the consensus loop, which blocks are in packs. So an eviction has two
+//! steps: the ledger starts watching the blocks before that lookup, and afterwards evicts only those that nothing has
+//! touched in between.
 
 use blockraft_blocks::Multihash;
 use blockraft_types::LogIndex;
@@ -14,9 +14,9 @@ use crate::payloads::ticket::CatalogQueryId;
 
 #[derive(Debug, Default)]
 pub(crate) struct PayloadEvictor {
-    /// The ticket of the blocks that the ledger watches.
+    /// The id of the eviction in progress, whose blocks the ledger is watching for changes.
     open: Option<CatalogQueryId>,
-    /// The last log entry that blocks an eviction until it is compacted.
+    /// The index through which the log must be compacted before the pending evictions can proceed.
     wanted: LogIndex,
 }
 
@@ -31,7 +31,7 @@ impl PayloadEvictor {
         ledger.watch(names);
     }
 
-    /// Begins at most `budget` deletions, and returns their blocks.
+    /// Completes eviction `ticket`: starts deleting at most `budget` of the `packed` blocks, and returns those blocks.
     pub(crate) fn close<P: Payload>(
         &mut self,
         ticket: CatalogQueryId,
@@ -56,7 +56,8 @@ impl PayloadEvictor {
         self.wanted
     }
 
-    /// The part of the wanted compaction that `floor` allows, unless it is done.
+    /// Returns the index through which evictions need the log compacted, capped at `floor`; `None` if it is already
+    /// compacted that far.
     pub(crate) fn compaction_wanted(&self, compacted: LogIndex, floor: LogIndex) -> Option<LogIndex> {
         Some(self.wanted.min(floor)).filter(|wanted| compacted < *wanted)
     }

@@ -1,4 +1,4 @@
-//! The data plane of a node: events in, effects out.
+//! `PayloadExchange`, the state machine that turns payload events into I/O requests.
 
 mod applying;
 mod bucket;
@@ -41,7 +41,8 @@ use crate::payloads::ticket::{PendingProposalId, PutId};
 use crate::payloads::tickets::RequestIdAllocator;
 use crate::payloads::view::ClusterView;
 
-/// The data plane of a node as a plain value; the documentation of the `payloads` module lists the caller's duties.
+/// The state machine that replicates a node's payloads, without doing I/O itself. The documentation of the `payloads`
+/// module lists the caller's duties.
 #[derive(Debug)]
 pub struct PayloadExchange<P> {
     config: PayloadExchangeConfig,
@@ -61,7 +62,8 @@ pub struct PayloadExchange<P> {
     inlines: PendingInlineBodies<P>,
     reclamation: PayloadReclaimer,
     eviction: PayloadEvictor,
-    /// Decides from the block refs of a row whether a snapshot omits the row's payload.
+    /// Decides, from a snapshot record's `block_refs`, whether the block's payload is skipped when the snapshot is
+    /// imported.
     is_left_out: fn(&[u8]) -> bool,
     is_dispensable: fn(&[u8]) -> bool,
     exports: SnapshotExports,
@@ -70,10 +72,11 @@ pub struct PayloadExchange<P> {
     applied: LogIndex,
     /// The last entry that was applied before this process started.
     replayed: LogIndex,
-    /// The last compacted index, and the index up to which the ledger has released the compacted names.
+    /// The index through which the log is compacted. `release_held` trails it: the index through which the ledger has
+    /// released the blocks of compacted entries.
     compacted: LogIndex,
     release_held: LogIndex,
-    /// The leader's view of the logs, for computing replication lag; none unless this node leads.
+    /// How far each member's log has got, for computing replication lag; `None` unless this node is the leader.
     lag_inputs: Option<ReplicationLagInputs>,
     length_conflicts: u64,
     /// Whether an event may have made a fetch possible.
@@ -123,7 +126,7 @@ impl<P: Payload> PayloadExchange<P> {
         })
     }
 
-    /// Processes an event without ever failing or waiting; the results are among the effects.
+    /// Processes an event. Never fails or blocks; any results are queued as effects.
     pub fn step(&mut self, input: ExchangeInput<P>) {
         match input {
             ExchangeInput::Tick => self.tick(),
@@ -239,7 +242,7 @@ impl<P: Payload> PayloadExchange<P> {
     /// Missing payloads of the other entries are fetched, lowest index first; `GateMoved` tells when to call again.
     ///
     /// Entries held by an earlier call are forgotten unless they are in `entries` again: the caller keeps the held
-    /// messages in order and always passes the first.
+    /// messages in order and always passes the oldest one.
     pub(crate) fn reserve_append(&mut self, entries: &[EntryBlocks]) -> usize {
         let (admitted, held) = self.gate.reserve(entries, self.config.gate_names_max, &mut self.ledger);
         self.length_conflicts += held.conflicts;
@@ -298,7 +301,7 @@ impl<P: Payload> PayloadExchange<P> {
         self.ledger.lease(name, holder);
     }
 
-    /// Returns a lease.
+    /// Releases a lease taken with `lease`.
     pub fn release(&mut self, name: Multihash, holder: LeaseHolder) {
         self.ledger.release(name, holder);
     }
@@ -313,7 +316,8 @@ impl<P: Payload> PayloadExchange<P> {
         self.gate.appended(position, &mut self.ledger);
     }
 
-    /// Releases names of compacted entries in limited steps, because this code runs on the consensus loop's thread.
+    /// Stops protecting the blocks of compacted entries. Handles a limited number per call, because it runs on the
+    /// consensus loop's thread.
     fn compact(&mut self) {
         let (names, through) = self.log.compact_some(self.compacted);
         for named in names {
@@ -348,7 +352,8 @@ impl<P: Payload> PayloadExchange<P> {
         self.reclamation.tick(self.now, &self.config, components);
     }
 
-    /// Retries bodies that failed for lack of space: one body every `retry_ticks`, and two more after each success.
+    /// Retries the writes of up to `count` inlined blocks that failed for lack of space. One is retried every
+    /// `retry_ticks`, and two more after each success.
     fn retry_inline(&mut self, count: usize) {
         for (inline_id, payload) in self.inlines.take_failed(count) {
             self.ledger.store(payload, PayloadWaiter::Inline(inline_id), WriteSpaceAllowance::Reserve, &mut self.out);
@@ -376,7 +381,8 @@ impl<P: Payload> PayloadExchange<P> {
 
     fn receive(&mut self, from: NodeId, message: ExchangeMessage) {
         match message {
-            // The block is here already, perhaps because the bytes have overtaken their announcement.
+            // Ignore the announcement if the block is already stored or being written, perhaps because its bytes
+            // arrived first.
             ExchangeMessage::PushBegun(push) if self.ledger.needs_no_write(push.name) => {}
             ExchangeMessage::PushBegun(push) => {
                 let deadline = self.now.saturating_add(self.config.fetch_ticks_max);
@@ -391,7 +397,8 @@ impl<P: Payload> PayloadExchange<P> {
                     self.disseminate(|puts, round| puts.receipt(from, counter, response, round));
                 }
             }
-            // The peer stopped waiting for a push that is still in flight.
+            // Ignore a fetch for a block that is still being pushed to that peer: the peer merely stopped waiting for
+            // the push.
             ExchangeMessage::Fetch(fetch) if self.dissemination.is_sending(fetch.name, from) => {}
             ExchangeMessage::Fetch(fetch) => {
                 let components = (&mut self.ledger, &mut self.tickets, &mut self.out);
@@ -431,24 +438,26 @@ impl<P: Payload> PayloadExchange<P> {
                     self.send_receipt(from, ticket, named, PayloadPushResult::Refused(PayloadRefusalReason::Full));
                 }
             }
-            // Drop an unexpected response: it is late, or the block wasn't requested.
+            // Store a fetched payload only if it is still wanted. A late or unrequested one is dropped below.
             BulkTransferHeader::Fetched { .. } if expected.is_some() => {
                 self.fetches.arrived(from, named.name, self.now, &self.config);
                 self.ledger.store(payload, PayloadWaiter::Fetch, space, &mut self.out);
             }
-            // Rows of a snapshot are not payloads: the shell reports them as `ChunkArrived`.
+            // Drop unwanted fetch responses. Snapshot chunks don't belong here either: the caller reports them as
+            // `ChunkArrived`.
             BulkTransferHeader::Fetched { .. } | BulkTransferHeader::Chunk { .. } => {}
         }
     }
 
-    /// Whether a pushed block may be staged; if not, starts to evict the oldest staged blocks.
+    /// Whether there is capacity to accept a pushed block. If the staging limits are reached, starts evicting the
+    /// oldest staged (stored but unreferenced) blocks.
     fn frees_space(&mut self, named: BlockDescriptor) -> bool {
         if self.ledger.is_trusted(named.name) {
             return true;
         }
         let length = u64::from(named.length);
-        // Puts of this node have a separate budget. Otherwise nodes full of their own puts would refuse each other's
-        // pushes and wait forever.
+        // Don't count this node's own puts, which have a separate budget. Otherwise nodes full of their own puts would
+        // refuse each other's pushes and wait forever.
         let (blocks, bytes) = self.dissemination.staged(&self.ledger);
         let blocks = blocks.saturating_sub(self.dissemination.puts());
         let bytes = bytes.saturating_sub(self.dissemination.bytes());
@@ -479,7 +488,8 @@ impl<P: Payload> PayloadExchange<P> {
         }
     }
 
-    /// Processes all consequences of an event: finished waits, names with a changed state, fetches that may start.
+    /// Processes all consequences of an event: notifies the waiters of finished writes, rechecks blocks whose state
+    /// changed, and starts any fetches that are now possible.
     fn process_changes(&mut self) {
         loop {
             if let Some(completed) = self.ledger.next_completed() {
@@ -539,7 +549,8 @@ impl<P: Payload> PayloadExchange<P> {
         }
     }
 
-    /// An operation on the block has ended: every component waiting for the block checks again.
+    /// Handles the end of a store operation on block `name`, by letting every component that waits for the block check
+    /// it again.
     fn changed(&mut self, name: Multihash) {
         self.may_fetch = true;
         let retry_at = self.now.saturating_add(self.config.retry_ticks);
@@ -563,7 +574,8 @@ impl<P: Payload> PayloadExchange<P> {
             }
             self.fetches.remove_from_frontier(named.name, FetchPurpose::Gate(LogIndex::ZERO));
         }
-        // Every waiting proposal wanted the payload, including proposals still waiting for other payloads.
+        // Withdraw the fetch request once per waiting proposal: each made its own, even those that still wait for other
+        // payloads.
         for _ in 0..self.proposals.waiting_for(named.name) {
             self.fetches.remove_from_frontier(named.name, FetchPurpose::Proposal(None));
         }

@@ -1,8 +1,8 @@
 //! Fetches of payloads that are missing on this node.
 //!
-//! The order and the limits depend on the purpose. Entries at the gate come first, lowest index first, with a separate
-//! credit. Proposals and repairs share a second credit. Snapshots come last, with a third credit and a limited rate,
-//! and spread their fetches over all peers.
+//! The order and the limits depend on the purpose. Entries waiting at the append gate come first, lowest index first,
+//! and have their own credit (a budget of fetches and bytes in flight). Proposals and repairs share a second credit.
+//! Snapshots come last, with a third credit and a limited rate, and spread their fetches over all peers.
 //!
 //! For each payload, one peer is asked at a time: first the likely holder, then the leader, then the others. After a
 //! time-out or a refusal the next peer is asked; after the last peer, the round starts again after a pause. So a fetch
@@ -31,43 +31,43 @@ use crate::payloads::view::ClusterView;
 /// Why a payload is wanted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FetchPurpose {
-    /// An entry at this index waits at the gate.
+    /// The entry at this index can't be appended until the payload is stored.
     Gate(LogIndex),
-    /// A proposal waits; the node, if known, probably has the bytes.
+    /// A proposal is waiting for the payload. The node that accepted the put, if known, probably has the bytes.
     Proposal(Option<NodeId>),
     Repair,
-    /// A snapshot names the block.
+    /// The snapshot being imported references the block.
     Snapshot,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct PayloadFetcher {
     wants: BTreeMap<Multihash, WantedPayload>,
-    /// The wanted payloads that are neither being fetched nor parked.
+    /// The wanted payloads that are ready to be fetched: neither in flight nor in `parked`.
     queues: FetchQueues,
     /// The wanted payloads that aren't being fetched because they wait for a push, for the store or for the end of a
     /// pause.
     parked: BTreeSet<Multihash>,
-    /// Whether the next `pump` checks all parked wants: after a tick or a change of connections.
+    /// Whether the next `pump` must recheck every payload in `parked`. Set after a tick or a connection change.
     reviews_parked: bool,
     in_flight: BTreeMap<u64, Multihash>,
     gate: FetchCredit,
     other: FetchCredit,
     snapshot: FetchCredit,
     windows: FetchWindows,
-    /// Bytes that may still be requested for a snapshot; overdrawn by at most one block.
+    /// The token bucket that rate-limits snapshot fetches, in bytes. It may go negative by at most one block.
     snapshot_tokens: i64,
     /// The tick of the last payload received from each peer.
     heard: BTreeMap<NodeId, u64>,
     /// Blocks of a snapshot missing at every reachable peer, including the leader.
     nobody: Vec<Multihash>,
     arrivals: u64,
-    /// How often a wanted payload was considered for a fetch.
+    /// Counts how many times any wanted payload was considered for a fetch.
     #[cfg(test)]
     pub(crate) looks: u64,
 }
 
-/// The wanted payloads of each pool, in the order in which they are fetched.
+/// The payloads waiting to be fetched, in fetch order, with one queue per `FetchPool`.
 #[derive(Debug, Default)]
 struct FetchQueues {
     gate: FetchQueue,
@@ -77,7 +77,8 @@ struct FetchQueues {
 
 type FetchQueue = BTreeSet<(FetchPriority, Multihash)>;
 
-/// Entries at the gate by index, then proposals and repairs by arrival, then snapshots.
+/// The order of fetches: first for entries waiting to be appended, by log index; then for proposals and repairs, by
+/// arrival; then for snapshots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum FetchPriority {
     Gate(LogIndex),
@@ -89,7 +90,7 @@ enum FetchPriority {
 pub(crate) struct FetchCredit {
     pub(crate) count: usize,
     pub(crate) bytes: u64,
-    /// While only one fetch at a time is allowed: the earliest tick of the next fetch.
+    /// The earliest tick of the next fetch, set while a full store limits the pool to one fetch at a time.
     paused_until: Option<u64>,
 }
 
@@ -109,9 +110,9 @@ struct WantedPayload {
     snapshot: bool,
     arrival: u64,
     origin: Option<NodeId>,
-    /// The peers asked in this round.
+    /// The peers already asked for the payload in the current pass through all peers.
     asked: BTreeSet<NodeId>,
-    /// The peers without a good copy, according to their responses in this round.
+    /// The peers that reported a missing or damaged copy in the current pass through all peers.
     absent: BTreeSet<NodeId>,
     retry_at: u64,
     /// A write failed for lack of space, and the store still accepts writes.
@@ -128,21 +129,21 @@ enum FetchStage {
         since: u64,
         pool: FetchPool,
     },
-    /// The payload has arrived and is being written; the credit is still in use.
+    /// The payload has arrived and is being written. It still counts against the limits of `pool`.
     Storing {
         pool: FetchPool,
     },
 }
 
 impl PayloadFetcher {
-    /// Adds a purpose for the payload.
+    /// Registers that the payload is needed for `purpose`, and queues its fetch.
     pub(crate) fn want(&mut self, named: BlockDescriptor, purpose: FetchPurpose) {
         self.arrivals += 1;
         let arrival = self.arrivals;
         let want = self.wants.entry(named.name).or_insert_with(|| WantedPayload::new(named.length, arrival));
         let before = want.rank();
         match purpose {
-            // The gate repeats its wants after every admitted entry.
+            // Nothing changes: the append gate requests its missing payloads again after every admitted entry.
             FetchPurpose::Gate(index) if want.gate == Some(index) => return,
             FetchPurpose::Gate(index) => want.gate = Some(want.gate.map_or(index, |gate| gate.min(index))),
             FetchPurpose::Proposal(origin) => {
@@ -159,7 +160,8 @@ impl PayloadFetcher {
         }
     }
 
-    /// Removes a purpose. Without a remaining purpose the fetch is forgotten, and a late response is ignored.
+    /// Records that the payload is no longer needed for `purpose`. If no purpose remains, the fetch is cancelled and a
+    /// late response is ignored.
     pub(crate) fn remove_from_frontier(&mut self, name: Multihash, purpose: FetchPurpose) {
         let Some(want) = self.wants.get_mut(&name) else { return };
         let before = want.rank();
@@ -188,8 +190,8 @@ impl PayloadFetcher {
         self.wants.get(&name).map(|want| want.length)
     }
 
-    /// The space available to a received payload. Payloads for the gate may use the reserved space after a failed
-    /// write.
+    /// Returns which disk space the write of a received payload may use. A payload that holds up a log entry may use
+    /// the reserved space once a normal write has failed.
     pub(crate) fn space(&self, name: Multihash) -> WriteSpaceAllowance {
         let is_stuck = |want: &WantedPayload| want.gate.is_some() && want.found_no_space;
         if self.wants.get(&name).is_some_and(is_stuck) {
@@ -214,8 +216,8 @@ impl PayloadFetcher {
         }
     }
 
-    /// Handles the end of a store operation on the block. After a write the credit is returned; a failed write is
-    /// retried after a pause.
+    /// Handles the end of a store operation on the block. After a write, the fetch stops counting against its pool's
+    /// limits; a failed write is retried after a pause.
     pub(crate) fn written(&mut self, name: Multihash, presence: LocalBlockPresence, retry_at: u64) {
         let Some(want) = self.wants.get_mut(&name) else { return };
         let FetchStage::Storing { pool } = want.stage else { return };
@@ -225,7 +227,8 @@ impl PayloadFetcher {
             let may_try_reserve = pool == FetchPool::Gate && !want.found_no_space;
             want.retry_at = retry_at;
             want.found_no_space = true;
-            // The want goes to the end of its queue, since other blocks may fit. At the gate, the index decides instead.
+            // Move the payload to the back of its queue, since other blocks may still fit in the store. This doesn't
+            // affect fetches for log entries, which are ordered by index.
             self.arrivals += 1;
             want.arrival = self.arrivals;
             if !may_try_reserve {
@@ -257,7 +260,8 @@ impl PayloadFetcher {
         }
     }
 
-    /// Takes the snapshot blocks that no reachable peer has, reported once per round.
+    /// Returns and clears the list of snapshot blocks that no reachable peer has. A block is listed once per pass
+    /// through all peers.
     pub(crate) fn take_nobody_has(&mut self) -> Vec<Multihash> {
         core::mem::take(&mut self.nobody)
     }
@@ -269,7 +273,7 @@ impl PayloadFetcher {
         self.give_up_if(|to, _, _| to == peer);
     }
 
-    /// Ends all pauses: the new peer may have a missing block.
+    /// Handles a new connection by ending all retry delays, because the new peer may have a missing block.
     pub(crate) fn connected(&mut self) {
         self.reviews_parked = true;
         for want in self.wants.values_mut() {
@@ -310,7 +314,8 @@ impl PayloadFetcher {
         }
     }
 
-    /// Starts the fetch of a queued want, or parks the want. Returns `Break` if the pool's credit or rate is used up.
+    /// Starts fetching a queued payload, or moves it to `parked` if it has to wait. Returns `Break` if the pool's
+    /// concurrency, byte or rate limit is reached.
     fn start_or_park<P: Payload>(
         &mut self,
         pool: FetchPool,
@@ -363,7 +368,7 @@ impl PayloadFetcher {
         ControlFlow::Continue(())
     }
 
-    /// Returns a parked want to its queue, after an event that may have ended the wait.
+    /// Moves a payload from `parked` back to its fetch queue, after an event that may have ended its wait.
     pub(crate) fn unpark(&mut self, name: Multihash) {
         if self.parked.remove(&name)
             && let Some(want) = self.wants.get(&name)
@@ -388,7 +393,7 @@ impl PayloadFetcher {
         self.other
     }
 
-    /// Returns the pool of each fetch that was given up.
+    /// Cancels and requeues the in-flight fetches that `overdue` selects, and returns the pool of each.
     fn give_up_if(&mut self, overdue: impl Fn(NodeId, u64, FetchPool) -> bool) -> Vec<FetchPool> {
         let (names, pools): (Vec<Multihash>, Vec<FetchPool>) = self
             .in_flight
@@ -404,7 +409,7 @@ impl PayloadFetcher {
         pools
     }
 
-    /// Returns the want to the queue, and the credit to its pool.
+    /// Ends the current attempt to fetch the payload: requeues it, and frees its share of the pool's limits.
     fn give_up(&mut self, name: Multihash) {
         let Some(want) = self.wants.get_mut(&name) else { return };
         let pool = match want.stage {
@@ -522,7 +527,7 @@ impl WantedPayload {
 
     fn next_peer(&self, view: &ClusterView) -> Option<NodeId> {
         if let FetchPriority::Snapshot(arrival) = self.rank() {
-            // Rotate through the peers, so that no peer serves the whole state.
+            // Start at a different peer for each payload, so that no single peer serves the whole snapshot.
             let peers = view.connected();
             let first = usize::try_from(arrival).unwrap_or(0).checked_rem(peers.len())?;
             return peers.iter().cycle().skip(first).take(peers.len()).copied().find(|peer| !self.asked.contains(peer));
@@ -557,8 +562,9 @@ impl FetchCredit {
     }
 }
 
-/// The most snapshot bytes to request at once after a pause, in multiples of `snapshot_tick_bytes_max`.
+/// The burst size of the rate limit for snapshot fetches, in multiples of `snapshot_tick_bytes_max`.
 const SNAPSHOT_BURST_TICKS: i64 = 10;
 
-/// The longest wait for a snapshot payload behind other payloads of the same peer, in multiples of `fetch_ticks_max`.
+/// The maximum extension of a snapshot fetch's timeout while the peer keeps delivering other payloads, in multiples of
+/// `fetch_ticks_max`.
 const QUEUED_TIMEOUT_FACTOR: u64 = 8;

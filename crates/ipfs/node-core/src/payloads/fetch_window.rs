@@ -5,7 +5,7 @@
 
 use crate::payloads::config::PayloadExchangeConfig;
 
-/// The window of each pool of fetches.
+/// The adaptive limit on concurrent fetches for each `FetchPool`.
 #[derive(Debug)]
 pub(crate) struct FetchWindows {
     pub(crate) gate: FetchWindow,
@@ -50,7 +50,8 @@ impl FetchWindow {
         let waited = now.saturating_sub(asked_at);
         let timeout = config.fetch_ticks_max;
         let is_calm = self.overrun_at.is_none_or(|at| at.saturating_add(timeout) <= now);
-        // Responses while the window is mostly empty don't show that a larger window would work.
+        // Grow the window only if it is more than half full: otherwise a prompt response doesn't show that a larger
+        // window would work.
         let is_used = 2 * in_flight > self.fetches_max();
         if waited > timeout / 2 {
             self.extra = self.extra.saturating_sub(1);
@@ -66,9 +67,10 @@ impl FetchWindow {
     }
 }
 
-/// The bytes in flight up to which the widened window of a snapshot asks for a block of `length`.
+/// Returns the limit on snapshot bytes in flight for requesting a block of `length` bytes, once more than the minimum
+/// window is in use.
 ///
-/// Long blocks need no wide window, and bytes in flight are sent again after a crash.
+/// Large blocks don't need many concurrent fetches, and bytes in flight must be sent again after a crash.
 pub(crate) fn snapshot_bytes_max(length: u32) -> u64 {
     if length < LONG_BYTES_MIN { u64::MAX } else { SNAPSHOT_LEAST as u64 * u64::from(length) }
 }

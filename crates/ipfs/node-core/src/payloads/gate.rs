@@ -15,14 +15,14 @@ use crate::payloads::payload::{BlockDescriptor, EntryBlocks, Payload};
 
 #[derive(Debug, Default)]
 pub(crate) struct PayloadGate {
-    /// The names of admitted entries not known to be in the log. Entries of two leaders may share an index: the older
-    /// entry leaves the log only after the newer entry was admitted.
+    /// The blocks of each admitted entry that isn't known to be in the log yet. Keyed by position because entries of
+    /// two leaders may share an index: the older entry leaves the log only after the newer one was admitted.
     admitted: BTreeMap<Position, Vec<Multihash>>,
     /// The payloads missing for waiting entries, with the first entry that needs each payload.
     lacking: BTreeMap<Multihash, (LogIndex, u32)>,
     /// How many payloads in `lacking` the first waiting entry needs.
     first_lacks: usize,
-    /// The names leased for waiting entries.
+    /// The blocks leased for entries that are waiting for payloads.
     leased: BTreeSet<Multihash>,
     waiting_for: Option<Position>,
 }
@@ -30,16 +30,17 @@ pub(crate) struct PayloadGate {
 /// The changes that result from checking the waiting entries again.
 #[derive(Debug, Default)]
 pub(crate) struct EntryAdmissionChanges {
-    /// Payloads wanted from now on, with the index of the waiting entry; lowest index first.
+    /// The payloads to fetch, each with the index of the first entry that waits for it; lowest index first.
     pub(crate) wanted: Vec<(BlockDescriptor, LogIndex)>,
-    /// Payloads not wanted any more.
+    /// The payloads that no waiting entry needs any more.
     pub(crate) unwanted: Vec<Multihash>,
-    /// Payloads with a durable copy of a different length than claimed by an entry.
+    /// The number of payloads whose durable copy has a different length than an entry declares.
     pub(crate) conflicts: u64,
 }
 
 impl PayloadGate {
-    /// Admits the prefix of `entries` with durable payloads, and holds the rest, up to `names_max` names.
+    /// Admits the longest prefix of `entries` whose payloads are all durable. The remaining entries wait, with leases
+    /// on up to `names_max` of their blocks.
     pub(crate) fn reserve<P: Payload>(
         &mut self,
         entries: &[EntryBlocks],
@@ -107,13 +108,14 @@ impl PayloadGate {
         release_all(&self.admitted.remove(&position).unwrap_or_default(), ledger);
     }
 
-    /// Releases admitted entries up to `position`: every such entry is in the durable log or was dropped.
+    /// Releases the leases of admitted entries up to `position`: each of them is now in the durable log or was dropped.
     pub(crate) fn persisted<P: Payload>(&mut self, position: Position, ledger: &mut BlockLedger<P>) {
         let covers = |admitted: Position| admitted.index <= position.index && admitted.term <= position.term;
         self.release_admitted(covers, ledger);
     }
 
-    /// Releases dropped entries, waiting or admitted. Returns the names not wanted any more.
+    /// Releases the leases of dropped entries, whether waiting or admitted. Returns the payloads that no longer need to
+    /// be fetched.
     pub(crate) fn dropped<P: Payload>(
         &mut self,
         positions: &[Position],
@@ -154,12 +156,12 @@ impl PayloadGate {
     }
 }
 
-/// The effect of a durable payload on the gate.
+/// How a newly durable payload affects the entries that are waiting to be appended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PayloadGateProgress {
     /// No entry was waiting for the payload.
     Unmoved,
-    /// One missing payload fewer.
+    /// An entry was waiting for the payload, but the first waiting entry still lacks others.
     Closer,
     /// The first waiting entry has all payloads.
     FirstComplete,

@@ -7,8 +7,8 @@ use blockraft_types::{BootNonce, Incarnation, NodeId};
 pub struct ProcessIdentity {
     /// The node.
     pub node: NodeId,
-    /// The data directory.
+    /// The incarnation of the node's data directory.
     pub incarnation: Incarnation,
-    /// The current start of the process.
+    /// The nonce that identifies the current run of the process.
     pub boot: BootNonce,
 }

@@ -1,6 +1,6 @@
-//! Inlined bodies of applied entries that are not yet durable in the store.
+//! Blocks inlined in applied entries that are not yet durable in the store.
 //!
-//! The log holds the only copy of such a body, so the log must not be compacted past its entry.
+//! The log holds the only copy of such a block, so it must not be compacted past the block's entry.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,27 +11,29 @@ use crate::payloads::payload::Payload;
 #[derive(Debug)]
 pub(crate) struct PendingInlineBodies<P> {
     pending: BTreeMap<LogIndex, EntryInlineBodies<P>>,
-    /// Bodies whose write failed for lack of space.
+    /// The inlined blocks whose write failed for lack of space.
     failed: BTreeSet<InlineBodyId>,
     bytes: u64,
     replay: ReplayState,
 }
 
-/// Identifies a pending body without a search by name. A block that occurs twice in an entry gets two ids.
+/// Identifies a pending inlined block, so that it can be found without searching by multihash. A block that occurs
+/// twice in an entry gets two ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct InlineBodyId {
     pub(crate) index: LogIndex,
     number: usize,
 }
 
-/// The bodies of an entry, in the order of their reports; `None` once durable.
+/// The inlined blocks of one entry, in the order in which they were reported. A slot becomes `None` once its block is
+/// durable.
 #[derive(Debug)]
 struct EntryInlineBodies<P> {
     payloads: Vec<Option<P>>,
     left: usize,
 }
 
-/// Whether replay may still report further bodies.
+/// Whether the startup replay of the log may still report more inlined blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ReplayState {
     Running,
@@ -65,7 +67,7 @@ impl<P: Payload> PendingInlineBodies<P> {
         self.failed.insert(inline_id);
     }
 
-    /// Takes up to `count` failed bodies for another attempt, lowest index first.
+    /// Takes up to `count` inlined blocks whose write failed, to retry them, lowest log index first.
     pub(crate) fn take_failed(&mut self, count: usize) -> Vec<(InlineBodyId, P)> {
         let failed = core::iter::from_fn(|| self.failed.pop_first()).take(count);
         let payload =
@@ -73,7 +75,7 @@ impl<P: Payload> PendingInlineBodies<P> {
         failed.filter_map(|inline_id| Some((inline_id, payload(inline_id)?))).collect()
     }
 
-    /// The highest index the log may be compacted to without losing a body.
+    /// The highest index to which the log may be compacted without losing an inlined block.
     pub(crate) fn floor(&self) -> LogIndex {
         match self.replay {
             ReplayState::Running => LogIndex::ZERO,

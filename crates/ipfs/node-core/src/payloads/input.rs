@@ -9,41 +9,41 @@ use crate::payloads::payload::BlockDescriptor;
 use crate::payloads::replication_lag::ReplicationLagInputs;
 use crate::payloads::ticket::{CatalogQueryId, PeerReadId, PendingProposalId, PutId, SnapshotExportId};
 
-/// An event.
+/// An event that the caller reports to a `PayloadExchange`.
 ///
-/// Events about the same subject must be reported in the order of their occurrence.
+/// Events about the same subject must be reported in the order in which they occurred.
 #[derive(Clone, Debug)]
 pub enum ExchangeInput<P> {
-    /// Time has passed.
+    /// One tick of the node's loop has passed.
     Tick,
 
-    /// The leader's current view of the logs, for computing replication lag; none while this node doesn't lead.
-    /// Reported now and then.
+    /// Periodically reports how far each member's log has got, for computing replication lag.
     Measured {
-        /// The leader's view.
+        /// The members' progress as the leader knows it; `None` while this node isn't the leader.
         lag_inputs: Option<ReplicationLagInputs>,
     },
 
     /// A client sent a payload to this node.
     Put {
-        /// A number chosen by the node.
+        /// The id of the put, chosen by the node.
         op: PutId,
         /// The verified block.
         payload: P,
     },
-    /// Closes a put: its entry is in the log or refused, or the client is gone. Allowed at any time; ends the lease.
-    /// Payloads without an entry become orphans and are reclaimed after the grace period.
+    /// Closes a put: its entry is in the log or refused, or the client is gone. Allowed at any time; releases the put's
+    /// lease on its block. Payloads without an entry become orphans and are reclaimed after the grace period.
     PutClosed {
-        /// The put.
+        /// The id of the put.
         op: PutId,
     },
-    /// The proposal's entry is in the log (after its [`ExchangeInput::Appended`]) or never will be. Ends the leases and the
-    /// wait.
+    /// The proposal's entry is in the log (after its [`ExchangeInput::Appended`]) or never will be. Releases the
+    /// proposal's leases, and stops waiting for its payloads.
     ProposalClosed {
         /// The proposal.
         ticket: PendingProposalId,
     },
-    /// A read found a missing or damaged copy of a *visible* block, confirmed by a second look at the block's row.
+    /// A read found the local copy of a block missing or damaged, and a second lookup confirmed that the block is still
+    /// in the catalog.
     Repair {
         /// The block.
         name: Multihash,
@@ -58,7 +58,7 @@ pub enum ExchangeInput<P> {
         /// The message.
         message: ExchangeMessage,
     },
-    /// A payload arrived over the bulk lane; the shell has verified the bytes against the name in the header.
+    /// A payload arrived over the bulk lane; the caller has verified the bytes against the multihash in the header.
     Arrived {
         /// The sender.
         from: NodeId,
@@ -67,20 +67,20 @@ pub enum ExchangeInput<P> {
         /// The verified block.
         payload: P,
     },
-    /// The bulk lane has finished a push and holds none of its bytes any more.
+    /// The bulk lane has finished or abandoned a push, and no longer buffers any of its bytes.
     PushEnded {
         /// The peer.
         to: NodeId,
-        /// The push.
+        /// The id of the push.
         ticket: RemoteRequestId,
         /// The result on the sender's side.
         outcome: PushOutcome,
     },
-    /// A read for a peer has ended.
+    /// A `Serve` effect, which reads a block for a peer, has finished.
     Served {
-        /// The read.
+        /// The id from the `Serve` effect.
         ticket: PeerReadId,
-        /// The result.
+        /// Whether the block was sent, absent or damaged.
         outcome: PeerReadOutcome,
     },
     /// The transport has a connection to the peer.
@@ -117,22 +117,22 @@ pub enum ExchangeInput<P> {
     },
     /// The response to a `ListStore` effect.
     StoreListed {
-        /// The page.
+        /// The blocks on this page of the listing.
         entries: Vec<BlockDescriptor>,
         /// The start of the next page; none at the end.
         next: Option<Multihash>,
     },
-    /// The response to a row query, valid for some moment since the query. Entries applied between that moment and the
-    /// response are reported first, as [`ExchangeInput::Applied`].
+    /// The response to a `CheckRows` effect, valid for some moment since the query. Entries applied between that moment
+    /// and the response are reported first, as [`ExchangeInput::Applied`].
     RowsChecked {
         /// Identifies the query.
         ticket: CatalogQueryId,
-        /// The names without a row.
+        /// The queried blocks that are not in the catalog.
         absent: Vec<Multihash>,
     },
 
-    /// The core appended an entry (possibly not durable yet). Must name *every* put of the entry, inlined or not, and
-    /// must be reported right after the core's step, before any other input.
+    /// The Raft core appended an entry (possibly not durable yet). Must list *every* put of the entry, inlined or not,
+    /// and must be reported right after the core's step, before any other input.
     Appended {
         /// Term and index.
         position: Position,
@@ -144,7 +144,8 @@ pub enum ExchangeInput<P> {
         /// Term and index of the last durable entry.
         position: Position,
     },
-    /// The core truncated its log. The removed entries' names stay protected until an entry of a later term is durable.
+    /// The Raft core truncated its log. The blocks of the removed entries stay protected from deletion until an entry
+    /// of a later term is durable.
     Truncated {
         /// The first removed index.
         from: LogIndex,
@@ -160,15 +161,15 @@ pub enum ExchangeInput<P> {
     Applied {
         /// The index of the entry.
         index: LogIndex,
-        /// Blocks put by the entry and visible now, including blocks that were visible before.
+        /// The blocks that the entry put and that are now in the catalog, including those that were there before.
         created: Vec<Multihash>,
-        /// Blocks without a row since this entry.
+        /// The blocks that the entry removed from the catalog.
         deleted: Vec<Multihash>,
     },
-    /// An applied entry carried the body of a block. After a start, repeated for every inlined body of the un-compacted
-    /// log up to the applied index, to find out whether the store has the block.
+    /// An applied entry has an inlined block. At startup this is reported again for the inlined blocks of all applied
+    /// entries that are still in the log, to find out whether the store has them.
     InlineApplied {
-        /// The entry.
+        /// The index of the entry.
         index: LogIndex,
         /// The verified block.
         payload: P,
@@ -187,7 +188,7 @@ pub enum ExchangeInput<P> {
     },
     /// The whole log has been reported. No block is reclaimed before this input.
     ReplayFinished {
-        /// The last entry contained in the local state. Snapshots can be exported from this entry on, even if no entry
+        /// The last entry applied to the local catalog. Snapshots can be exported from this entry on, even if no entry
         /// is applied after the start.
         applied: LogIndex,
     },
@@ -197,40 +198,40 @@ pub enum ExchangeInput<P> {
     SnapshotOffered {
         /// The leader.
         from: NodeId,
-        /// The last entry to be covered by the snapshot.
+        /// The minimum log index that the snapshot must cover.
         least: LogIndex,
     },
     /// The response to `OpenExport`.
     ExportReady {
-        /// The snapshot.
+        /// The id of the snapshot export.
         export: SnapshotExportId,
         /// The manifest of the snapshot; none if the state can't be exported.
         manifest: Option<SnapshotManifest>,
     },
-    /// The lane has finished a chunk, whether or not the chunk arrived.
+    /// The lane has finished sending a snapshot chunk, whether or not the chunk arrived.
     ChunkSent {
-        /// The snapshot.
+        /// The id of the snapshot export.
         export: SnapshotExportId,
     },
-    /// Rows of a snapshot arrived over the bulk lane; the shell has verified their digest.
+    /// A snapshot chunk arrived over the bulk lane, and the caller has verified its digest.
     ChunkArrived {
         /// The sender.
         from: NodeId,
-        /// The snapshot's ticket at the sender.
+        /// The sender's id for the snapshot export.
         export: RemoteRequestId,
-        /// The rows.
+        /// The received chunk.
         chunk: SnapshotChunk,
     },
-    /// The rows of the last `ImportChunk` are written.
+    /// The chunk of the last `ImportChunk` effect has been written.
     ChunkImported,
-    /// The import is durable, or doesn't match its manifest.
+    /// The response to `SealImport`: the imported snapshot is durable, or doesn't match its manifest.
     ImportSealed {
-        /// The result.
+        /// Whether the snapshot matched its manifest.
         outcome: SnapshotSealOutcome,
     },
-    /// The data beside the state is deleted.
+    /// The response to `ClearImport`: the catalog's inactive slot has been emptied.
     ImportCleared,
-    /// The state machine's state is the snapshot now, durably.
+    /// The imported snapshot has durably replaced the catalog's state.
     SnapshotInstalled {
         /// The last entry covered by the snapshot.
         position: Position,
@@ -248,7 +249,7 @@ pub enum ExchangeInput<P> {
         /// The leader, if known.
         leader: Option<NodeId>,
     },
-    /// The configuration in force, valid from the moment of its append.
+    /// The membership has changed. A membership takes effect as soon as its entry is appended.
     Membership {
         /// Voters, outgoing voters and learners.
         membership: Membership,
@@ -280,6 +281,6 @@ pub enum PeerReadOutcome {
     Sent,
     /// The store doesn't have the block.
     Absent,
-    /// The bytes don't hash to the block's name.
+    /// The stored bytes don't match the block's multihash.
     Damaged,
 }

@@ -16,24 +16,25 @@ use crate::payloads::status::BulkLaneStatus;
 pub(crate) struct PeerPushQueue {
     bytes: u64,
     pushes: usize,
-    /// Blocks that may need this peer for their quorum, in the order of their puts.
+    /// The blocks queued until this lane has capacity, because their quorum may need this peer; in the order of their
+    /// puts.
     pub(crate) waiting: VecDeque<Multihash>,
     skipped_bytes: u64,
     backoff: PushBackoff,
 }
 
-/// The backoff of a lane after wasted pushes.
+/// The backoff state of a lane after wasted pushes: those that the peer refused or didn't acknowledge in time.
 #[derive(Debug, Default)]
 struct PushBackoff {
     /// How far the lane's limit is below `lane_bytes_max`.
     narrowed_bytes: u64,
-    /// Whether a push was wasted since the last durable push.
+    /// Whether a push was refused or timed out since the peer last stored one.
     is_doubtful: bool,
-    /// The number of pauses since the last durable push.
+    /// The number of backoff pauses since the peer last stored a push. Determines the length of the next pause.
     pauses: u32,
     /// The tick at which the last pause ends.
     paused_until: u64,
-    /// The tick at which the back-off ends, unless another push is wasted.
+    /// The tick at which the backoff ends, unless another push is refused or times out.
     until: u64,
 }
 
@@ -44,7 +45,7 @@ impl PeerPushQueue {
         self.backoff.paused_until <= now && (self.pushes == 0 || self.bytes + length as u64 <= width)
     }
 
-    /// Whether the peer wasted its last push a short time ago, and so may waste the next.
+    /// Whether the last push to the peer was recently refused or timed out, so that the next may fail too.
     pub(crate) const fn is_doubtful(&self) -> bool {
         self.backoff.is_doubtful
     }
@@ -59,7 +60,7 @@ impl PeerPushQueue {
             backoff.pauses = backoff.pauses.saturating_add(1);
             backoff.paused_until = now.saturating_add(pause);
         }
-        // Long enough for the next push to be found overdue.
+        // Keep the backoff in force long enough for the next push to time out, if it is going to.
         backoff.until = now.max(backoff.paused_until).saturating_add(config.push_ticks_max.saturating_mul(2));
     }
 
@@ -105,8 +106,8 @@ impl PeerPushQueue {
     }
 }
 
-/// How many durable bytes make up for one wasted byte.
+/// How many bytes the peer must store to restore one byte of the lane limit that a failed push took away.
 const KEPT_PER_WASTED: u32 = 4;
 
-/// How often the pause doubles, from `retry_ticks` on.
+/// The maximum number of times that the backoff pause doubles, starting from `retry_ticks`.
 const DOUBLINGS_MAX: u32 = 3;

@@ -1,8 +1,9 @@
-//! The state of each block in use on this node, shared by reservations, puts and reclamation.
+//! The ledger, which tracks the state of each block in use on this node for reservations, puts and reclamation.
 //!
-//! A block counts as held only when durable, as reported by the store's completion. Per name, at most one store
-//! operation is in progress: a put of a block being written joins the write, and a put of a block being reclaimed
-//! waits, then writes the block again. Durable, visible and unused names are forgotten, because the store knows them.
+//! A block counts as stored only once the store has reported it durable. At most one store operation is in progress per
+//! block: a put of a block being written joins that write, and a put of a block being reclaimed waits, then writes the
+//! block again. A block that is durable, in the catalog and not in use is no longer tracked, because the store can be
+//! asked about it.
 
 mod outcomes;
 mod reclaiming;
@@ -33,15 +34,15 @@ use crate::payloads::status::LeaseCounts;
 /// Whether a block is available on this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LocalBlockPresence {
-    /// The store must be asked.
+    /// The ledger doesn't know; the block store must be queried.
     Unknown,
-    /// An operation is in progress; its end is reported.
+    /// A store operation on the block is in progress. The block is reported as changed when it finishes.
     Busy,
     Durable,
     Absent,
 }
 
-/// A finished wait.
+/// The result of a payload write, for one of the components that waited for it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CompletedPayloadWait {
     pub(crate) named: BlockDescriptor,
@@ -52,7 +53,7 @@ pub(crate) struct CompletedPayloadWait {
 #[derive(Debug)]
 pub(crate) struct BlockLedger<P> {
     records: CursorMap<LedgerRecord<P>>,
-    /// Blocks to be reclaimed unless they have a row.
+    /// The schedule of unused blocks, each to be reclaimed at its deadline unless it turns out to be in the catalog.
     due: ReclaimSchedule,
     /// Blocks whose deadline is a future tick. They are added to `due` only before its next use: most blocks get their
     /// log entry before then, and so are never added.
@@ -70,7 +71,8 @@ pub(crate) struct BlockLedger<P> {
     storing_bytes: u64,
     /// The number of payload writes in progress.
     writes: usize,
-    /// The tick of the last completed write, or of the first write after an idle time.
+    /// The tick at which a write last completed, or at which writing resumed after an idle period. Used to detect a
+    /// stalled store.
     write_moved_at: u64,
     reclaiming: usize,
     reclaimed: u64,
@@ -135,14 +137,15 @@ impl<P: Payload> BlockLedger<P> {
         }
     }
 
-    /// Whether the durable copy is so recent that another payload of the block needn't go to the store.
+    /// Whether the block's durable copy was written so recently that it is assumed intact, and a repeated put needn't
+    /// go to the store.
     pub(crate) fn is_trusted(&self, name: Multihash) -> bool {
         self.records
             .get(&name)
             .is_some_and(|record| record.state == StorageState::Durable && self.now < record.trusted_until)
     }
 
-    /// Whether another payload of the block would start no write: the copy is trusted, or is being written.
+    /// Whether storing the block again would start no write, because its copy was written recently or is being written.
     pub(crate) fn needs_no_write(&self, name: Multihash) -> bool {
         self.is_trusted(name)
             || self.records.get(&name).is_some_and(|record| matches!(record.state, StorageState::Storing(..)))
@@ -189,7 +192,8 @@ impl<P: Payload> BlockLedger<P> {
         }
         let now = self.now;
         let record = self.records.get_or_insert(named.name, LedgerRecord::new);
-        // A repeated request starts a new grace period: another node may rely on a new receipt.
+        // Restart the grace period of a block that isn't in the catalog: another node may rely on the acknowledgement
+        // of this request.
         if record.row != CatalogVisibility::Visible {
             record.staged_since = Some(now);
         }
@@ -199,7 +203,8 @@ impl<P: Payload> BlockLedger<P> {
             StorageState::Durable if now < record.trusted_until => {
                 self.completed.push_back(CompletedPayloadWait { named, waiter, result: Ok(()) });
             }
-            // An older copy may have rotted. The store keeps the copy only if intact.
+            // Write even if an older durable copy exists, because it may have been corrupted. The store keeps the old
+            // copy only if it is intact.
             StorageState::Durable | StorageState::Unknown | StorageState::Absent | StorageState::Damaged => {
                 let intent = record.intent();
                 record.state = StorageState::Storing(intent, space);
@@ -221,7 +226,8 @@ impl<P: Payload> BlockLedger<P> {
         self.settle(named.name);
     }
 
-    /// Asks the store for the block, unless the state is known or an operation is in progress.
+    /// Asks the store whether it has the block, unless that is already known or an operation on the block is in
+    /// progress.
     pub(crate) fn stat(&mut self, name: Multihash, out: &mut Vec<ExchangeEffect<P>>) {
         let record = self.records.get_or_insert(name, LedgerRecord::new);
         if record.state == StorageState::Unknown {
@@ -256,7 +262,7 @@ impl<P: Payload> BlockLedger<P> {
         record.state = match (result, intent) {
             (Ok(()), _) => StorageState::Durable,
             (Err(_), ExistingCopyPolicy::Keep) => StorageState::Unknown,
-            // The store may still report the bad copy as present.
+            // Stay `Damaged` rather than `Unknown`: if asked, the store might report the bad copy as present.
             (Err(_), ExistingCopyPolicy::Replace) => StorageState::Damaged,
         };
         record.is_suspected = result.is_err();
@@ -304,7 +310,7 @@ impl<P: Payload> BlockLedger<P> {
             record.state = StorageState::Absent;
             self.reclaimed += 1;
         } else {
-            // The block may or may not exist: retry after another grace period.
+            // The deletion failed, so the block may or may not exist. Retry after another grace period.
             record.state = StorageState::Unknown;
             record.row = CatalogVisibility::Absent;
             record.staged_since = Some(self.now);
@@ -325,7 +331,8 @@ impl<P: Payload> BlockLedger<P> {
         self.settle(named.name);
     }
 
-    /// Removes an entry's protection from the block. Payloads never applied get a grace period.
+    /// Records that a log entry no longer protects the block from deletion. If the entry was truncated, the block first
+    /// gets a grace period.
     pub(crate) fn log_lost(&mut self, name: Multihash, end: LogProtectionEnd) {
         if let Some(record) = self.records.get_mut(&name) {
             record.log_entries = record.log_entries.saturating_sub(1);
@@ -336,7 +343,7 @@ impl<P: Payload> BlockLedger<P> {
         }
     }
 
-    /// Records that the block has a row.
+    /// Records that the block is in the catalog.
     pub(crate) fn created(&mut self, name: Multihash) {
         if let Some(record) = self.records.get_mut(&name) {
             record.row = CatalogVisibility::Visible;
@@ -355,7 +362,8 @@ impl<P: Payload> BlockLedger<P> {
         self.settle(name);
     }
 
-    /// Releases deleted blocks up to the compacted index, in limited steps. Returns the index reached.
+    /// Allows the blocks deleted by entries up to `through`, which are now compacted, to be reclaimed. Handles a
+    /// limited number per call, and returns the index reached.
     pub(crate) fn compacted(&mut self, through: LogIndex) -> LogIndex {
         let mut settled = 0;
         while let Some(first) = self.held.first_entry().filter(|first| *first.key() <= through) {
@@ -372,7 +380,7 @@ impl<P: Payload> BlockLedger<P> {
         through
     }
 
-    /// Forgets all rows after a snapshot has replaced the state: every row must be checked again.
+    /// Forgets which blocks are in the catalog, after a snapshot has replaced it. Every block must be looked up again.
     pub(crate) fn forget_rows(&mut self) {
         self.watched.clear();
         let names: Vec<Multihash> = self.records.keys().copied().collect();
@@ -380,7 +388,7 @@ impl<P: Payload> BlockLedger<P> {
             if let Some(record) = self.records.get_mut(&name) {
                 record.row = CatalogVisibility::Unknown;
                 record.check = None;
-                // An unprotected block is treated as staged now.
+                // Start the grace period now, in case nothing references the block any more.
                 record.staged_since.get_or_insert(self.now);
             }
             self.settle(name);
@@ -392,8 +400,8 @@ impl<P: Payload> BlockLedger<P> {
         self.held.first_key_value().map(|(index, _)| (*index, self.held_blocks))
     }
 
-    /// Records a listed block without a row: an orphan of an earlier process, unless the ledger already tracks the
-    /// block. The listing may be outdated, so the block may be gone.
+    /// Records a block that the sweep found in the store but not in the catalog: an orphan from an earlier run, unless
+    /// the ledger already tracks it. The listing may be outdated, so the block may be gone.
     pub(crate) fn found_orphan(&mut self, named: BlockDescriptor) {
         if !self.listed(named.name) {
             let mut record = LedgerRecord::new();
@@ -406,7 +414,8 @@ impl<P: Payload> BlockLedger<P> {
         }
     }
 
-    /// Records a listed block, and tells whether the ledger already tracks the block and will consider its reclamation.
+    /// Records that a listing of the store included the block. Returns whether the ledger already tracks it, and so
+    /// will decide whether to reclaim it.
     pub(crate) fn listed(&mut self, name: Multihash) -> bool {
         let Some(record) = self.records.get_mut(&name) else { return false };
         record.is_suspected |= record.state == StorageState::Unknown;
@@ -417,7 +426,7 @@ impl<P: Payload> BlockLedger<P> {
         self.completed.pop_front()
     }
 
-    /// The next name with a finished operation.
+    /// Takes the next block whose store operation has finished.
     pub(crate) fn next_changed(&mut self) -> Option<Multihash> {
         self.changed.pop_front()
     }
@@ -565,11 +574,12 @@ impl<P: Payload> BlockLedger<P> {
 /// Why an entry no longer protects a block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LogProtectionEnd {
-    /// The entry was applied, and the block has a row.
+    /// The entry was applied, and the block is now in the catalog.
     Applied,
     Compacted,
     Truncated,
 }
 
-/// Limits the deleted blocks processed in one step after a compaction: about a millisecond of the consensus loop.
+/// The maximum number of deleted blocks processed in one step after a compaction: about a millisecond of work for the
+/// consensus loop.
 const SETTLED_AT_ONCE: usize = 4_096;

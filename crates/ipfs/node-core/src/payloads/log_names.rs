@@ -1,6 +1,7 @@
-//! The blocks named by the un-compacted log, including truncated entries that a power cut could bring back.
+//! Tracks the blocks that the uncompacted log references, including those of truncated entries that a power cut could
+//! bring back.
 //!
-//! Blocks made visible by an applied put are not tracked here: their row protects them, and after a delete they are
+//! A block is no longer tracked here once its put is applied: the catalog then protects it, and after a delete it is
 //! kept until the delete entry is compacted.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,7 +11,8 @@ use blockraft_types::{LogIndex, Position, Term};
 
 use crate::payloads::payload::BlockDescriptor;
 
-/// Names by entry. Memory grows with the un-compacted log, which the node bounds by compaction.
+/// The blocks that each log entry references. Memory use grows with the uncompacted log, which the node limits by
+/// compaction.
 #[derive(Debug, Default)]
 pub(crate) struct LoggedBlocks {
     entries: BTreeMap<LogIndex, LoggedEntry>,
@@ -31,7 +33,7 @@ struct LoggedEntry {
 
 #[derive(Debug)]
 struct LogTruncation {
-    /// The latest truncated term.
+    /// The term of the last truncated entry.
     term: Term,
     names: Vec<BlockDescriptor>,
 }
@@ -60,8 +62,9 @@ impl LoggedBlocks {
         }
     }
 
-    /// Returns the names of truncated entries that can't return. Terms only grow along a log, so an entry with a later
-    /// term than the last truncated entry is durable only if the truncation is durable.
+    /// Records that the log is durable up to `position`, and returns the blocks of truncated entries that a crash can
+    /// no longer bring back. Terms only grow along a log, so an entry with a later term than the last truncated entry
+    /// is durable only if the truncation is durable.
     pub(crate) fn persisted(&mut self, position: Position) -> Vec<BlockDescriptor> {
         let is_over = |truncation: &mut LogTruncation| truncation.term < position.term;
         let names: Vec<BlockDescriptor> =
@@ -70,11 +73,11 @@ impl LoggedBlocks {
         names
     }
 
-    /// Records an applied entry. Names in `visible` have a row that protects the block from now on; returns them as
-    /// often as the entry named them. Their bytes still count.
+    /// Records that the entry at `index` was applied. Stops tracking its blocks that are in `visible`, which the
+    /// catalog now protects, and returns them, once per reference in the entry. Their sizes stay in the byte totals.
     pub(crate) fn applied(&mut self, index: LogIndex, visible: &[Multihash]) -> Vec<BlockDescriptor> {
         let Some(entry) = self.entries.get_mut(&index) else { return Vec::new() };
-        // Most entries create exactly the blocks that they name.
+        // Fast path: most entries add exactly the blocks that they reference to the catalog.
         let released: Vec<BlockDescriptor> = if entry.names.iter().map(|named| &named.name).eq(visible) {
             core::mem::take(&mut entry.names)
         } else {
@@ -87,7 +90,7 @@ impl LoggedBlocks {
         released
     }
 
-    /// Returns the names of the first entries up to `through`, in limited steps, and the index reached.
+    /// Removes a limited number of the entries up to `through`. Returns their blocks and the index reached.
     pub(crate) fn compact_some(&mut self, through: LogIndex) -> (Vec<BlockDescriptor>, LogIndex) {
         let mut names = Vec::new();
         for _ in 0..COMPACTED_AT_ONCE {
@@ -109,7 +112,7 @@ impl LoggedBlocks {
         (names, LogIndex(next.0.saturating_sub(1)).min(through))
     }
 
-    /// Returns the names of the entries up to `through`.
+    /// Removes all entries up to `through`, and returns their blocks.
     pub(crate) fn compact(&mut self, through: LogIndex) -> Vec<BlockDescriptor> {
         let rest = self.entries.split_off(&through.next());
         let gone = core::mem::replace(&mut self.entries, rest);
@@ -143,5 +146,6 @@ impl LoggedBlocks {
     }
 }
 
-/// Limits the entries and names released in one step: about a millisecond of the consensus loop.
+/// The maximum number of entries, and of block references, released in one compaction step: about a millisecond of work
+/// for the consensus loop.
 const COMPACTED_AT_ONCE: usize = 4_096;

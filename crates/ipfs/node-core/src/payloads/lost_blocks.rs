@@ -1,7 +1,7 @@
 //! Blocks of snapshots that no reachable peer has.
 //!
-//! Such a block may have been deleted after the snapshot was made. If a later snapshot has the same row, the block is
-//! lost, unless a member that is down has a copy.
+//! Such a block may have been deleted after the snapshot was made. If a later snapshot has the same catalog record, the
+//! block is lost, unless a member that is down has a copy.
 
 use std::collections::BTreeMap;
 
@@ -12,8 +12,8 @@ use crate::payloads::manifest::ManifestRow;
 
 #[derive(Debug)]
 pub(crate) struct LostBlocks {
-    /// The blocks that no peer could deliver, each with the entry that created its row: for earlier snapshots, and for
-    /// the current snapshot.
+    /// The blocks of earlier snapshots that no peer could deliver, each with the position of the entry that added it to
+    /// the catalog. `present` is the same for the current snapshot.
     earlier: BTreeMap<Multihash, Position>,
     present: BTreeMap<Multihash, Position>,
     /// The first block of the current snapshot that was unavailable for an earlier snapshot too.
@@ -25,7 +25,7 @@ impl LostBlocks {
         Self { earlier: BTreeMap::new(), present: BTreeMap::new(), first: None }
     }
 
-    /// Begins another snapshot.
+    /// Starts tracking a new snapshot, moving the current snapshot's unavailable blocks to `earlier`.
     pub(crate) fn begin(&mut self) {
         if self.earlier.len() + self.present.len() > LOST_MAX {
             self.earlier.clear();
@@ -34,8 +34,8 @@ impl LostBlocks {
         self.first = None;
     }
 
-    /// Records a block that no peer could deliver. Returns whether the same row was unavailable for an earlier
-    /// snapshot.
+    /// Records a block that no peer could deliver. Returns whether the same block, added by the same entry, was also
+    /// unavailable for an earlier snapshot.
     pub(crate) fn missed(&mut self, row: &ManifestRow) -> bool {
         let name = row.named.name;
         if self.present.len() < LOST_MAX {

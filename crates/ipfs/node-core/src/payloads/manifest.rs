@@ -1,4 +1,4 @@
-//! A snapshot as seen by the data plane: a manifest and the ordered names.
+//! A snapshot as payload replication sees it: a manifest, and block records in multihash order.
 
 use blockraft_blocks::Multihash;
 use blockraft_types::{ChainDigest, LogIndex, Membership, Position};
@@ -9,7 +9,7 @@ use crate::payloads::payload::BlockDescriptor;
 
 /// The description of a snapshot.
 ///
-/// The rows follow in chunks.
+/// The block records follow separately, in chunks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotManifest {
     /// The last entry covered by the snapshot.
@@ -22,41 +22,41 @@ pub struct SnapshotManifest {
     pub bytes: u64,
     /// The configuration in force at the last covered entry.
     pub membership: Membership,
-    /// The entry with the configuration; zero for the group's initial configuration.
+    /// The log index of the entry that set `membership`; zero for the group's initial membership.
     pub membership_index: LogIndex,
 }
 
-/// A block named by a snapshot.
+/// The record of one block in a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ManifestRow {
     /// The block.
     pub named: BlockDescriptor,
-    /// The entry that made the block visible.
+    /// The position of the entry that added the block to the catalog.
     pub created: Position,
     /// Further data of the state machine about the block, opaque to the data plane. Empty for most blocks.
     pub block_refs: Bytes,
 }
 
-/// A part of a snapshot's rows, in the order of their names.
+/// A consecutive range of a snapshot's block records, in multihash order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotChunk {
-    /// The last name before the rows; none for the first chunk.
+    /// The last multihash of the previous chunk; `None` for the first chunk.
     pub after: Option<Multihash>,
-    /// The rows.
+    /// The block records.
     pub rows: Vec<ManifestRow>,
-    /// Whether more rows follow.
+    /// Whether more chunks follow.
     pub rest: ChunkContinuation,
-    /// The state machine's data besides rows (sessions and imports of clients), opaque to the data plane. Sent with the
-    /// last rows.
+    /// The rest of the catalog's data, opaque to the data plane: a share of the pin records and, in the last chunk, the
+    /// clients' sessions and imports.
     pub clients: Bytes,
 }
 
-/// Whether more rows follow a chunk.
+/// Whether a snapshot chunk is followed by more chunks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ChunkContinuation {
-    /// More rows.
+    /// More chunks follow.
     More,
-    /// No rows: the chunk was the last.
+    /// This is the last chunk.
     Nothing,
 }
 

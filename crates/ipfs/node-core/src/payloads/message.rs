@@ -1,8 +1,8 @@
 //! Messages between the exchanges of different nodes.
 //!
-//! Small messages ([`ExchangeMessage`]) go over the control lane and may be lost; payloads go over the bulk lane behind a
-//! [`BulkTransferHeader`]. The sender is responsible for versions and encoding. No content is trusted: the receiver's
-//! shell checks payloads against their names, and receipts must match the ticket of a push.
+//! Small messages ([`ExchangeMessage`]) go over the control lane and may be lost; payloads go over the bulk lane,
+//! preceded by a [`BulkTransferHeader`]. The sender is responsible for versions and encoding. No content is trusted:
+//! the receiving node checks payloads against their multihashes, and a receipt must match the id of a push.
 
 use blockraft_blocks::Multihash;
 use blockraft_types::{BodyDigest, LogIndex, RemoteRequestId};
@@ -13,7 +13,7 @@ use crate::payloads::manifest::{ChunkContinuation, SnapshotManifest};
 /// A message for the control lane.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ExchangeMessage {
-    /// A push has been handed to the bulk lane.
+    /// The sender has started pushing a payload over the bulk lane.
     PushBegun(PayloadPushAnnouncement),
     /// The result of a push.
     Receipt(PayloadPushReceipt),
@@ -25,7 +25,7 @@ pub enum ExchangeMessage {
     SnapshotWanted(SnapshotExportRequest),
     /// A snapshot is ready for export.
     ExportOpened(SnapshotExportResponse),
-    /// The receiver asks for the next names.
+    /// The receiver of a snapshot requests the next chunk.
     ChunkWanted(SnapshotChunkRequest),
     /// The snapshot doesn't exist (any more): ask for another snapshot.
     ExportGone(RemoteRequestId),
@@ -38,7 +38,7 @@ pub enum ExchangeMessage {
 /// Asks the exporting node to keep its log, so that the receiver can continue from the snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotExportKeepAlive {
-    /// The snapshot.
+    /// The id of the snapshot export.
     pub export: RemoteRequestId,
     /// Entries after this index are needed. During the import, the last entry covered by the snapshot; after the
     /// installation, the last durable entry of the receiver's log.
@@ -50,39 +50,39 @@ pub struct SnapshotExportKeepAlive {
 pub struct SnapshotExportRequest {
     /// Identifies the request.
     pub ticket: RemoteRequestId,
-    /// The last entry to be covered by the snapshot.
+    /// The minimum log index that the snapshot must cover.
     pub least: LogIndex,
 }
 
 /// The response to [`SnapshotExportRequest`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotExportResponse {
-    /// The ticket of the request.
+    /// The id of the request that this responds to.
     pub ticket: RemoteRequestId,
-    /// The snapshot's ticket at the sender.
+    /// The id that the sender assigned to the snapshot export.
     pub export: RemoteRequestId,
     /// The manifest of the snapshot.
     pub manifest: SnapshotManifest,
 }
 
-/// Asks for the names of a snapshot after a cursor.
+/// Requests the chunk of a snapshot that follows a given multihash.
 ///
 /// The response comes over the bulk lane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotChunkRequest {
-    /// The snapshot.
+    /// The id of the snapshot export.
     pub export: RemoteRequestId,
-    /// The last name already received.
+    /// The last multihash already received; `None` for the first chunk.
     pub after: Option<Multihash>,
 }
 
 /// Announces a payload on its way, so that the receiver doesn't fetch the same bytes meanwhile.
 ///
-/// Every push is announced at its start: bytes that the transport has delivered may still wait for the receiver's check
-/// when their entry arrives. An announcement may arrive after its payload.
+/// Every push is announced at its start: even bytes that the transport has delivered may still be awaiting verification
+/// when their log entry arrives. An announcement may arrive after its payload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PayloadPushAnnouncement {
-    /// The push.
+    /// The id of the push.
     pub ticket: RemoteRequestId,
     /// The block.
     pub name: Multihash,
@@ -93,20 +93,20 @@ pub struct PayloadPushAnnouncement {
 /// The response to a push.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PayloadPushReceipt {
-    /// The ticket of the push.
+    /// The id of the push that this responds to.
     pub ticket: RemoteRequestId,
     /// The block.
     pub name: Multihash,
     /// The length in bytes.
     pub length: u32,
-    /// The result.
+    /// Whether the receiver stored the payload.
     pub verdict: PayloadPushResult,
 }
 
 /// The result of a push at the receiver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PayloadPushResult {
-    /// The payload would survive a power cut of the receiver.
+    /// The receiver has stored the payload durably.
     Durable,
     /// The payload was not kept.
     Refused(PayloadRefusalReason),
@@ -115,7 +115,7 @@ pub enum PayloadPushResult {
 /// Why a receiver didn't keep a payload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PayloadRefusalReason {
-    /// No capacity for staged payloads at the moment; try later.
+    /// The receiver has no capacity for the payload at the moment; try again later.
     Full,
     /// The receiver's store accepts no more writes.
     Poisoned,
@@ -135,11 +135,11 @@ pub struct PayloadRequest {
 /// The response to a fetch that can't be served.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PayloadMissingResponse {
-    /// The ticket of the fetch.
+    /// The id of the fetch request that this responds to.
     pub ticket: RemoteRequestId,
     /// The block.
     pub name: Multihash,
-    /// The reason.
+    /// Why the payload can't be sent.
     pub reason: PayloadMissingReason,
 }
 
@@ -148,7 +148,7 @@ pub struct PayloadMissingResponse {
 pub enum PayloadMissingReason {
     /// The node has no durable copy.
     Absent,
-    /// The node's copy doesn't hash to its name.
+    /// The node's copy doesn't match its multihash.
     Damaged,
     /// Too many payloads are being served; ask again later.
     Busy,
@@ -159,25 +159,25 @@ pub enum PayloadMissingReason {
 pub enum BulkTransferHeader {
     /// A payload to be stored by the receiver, acknowledged by a [`PayloadPushReceipt`].
     Push {
-        /// The push.
+        /// The id of the push.
         ticket: RemoteRequestId,
-        /// The expected name of the payload.
+        /// The multihash that the payload must match.
         name: Multihash,
     },
     /// A payload requested by the receiver.
     Fetched {
-        /// The ticket of the [`PayloadRequest`].
+        /// The id of the [`PayloadRequest`].
         ticket: RemoteRequestId,
-        /// The expected name of the payload.
+        /// The multihash that the payload must match.
         name: Multihash,
     },
-    /// Rows of a snapshot, in the order of their names.
+    /// A chunk of a snapshot's block records, in multihash order.
     Chunk {
-        /// The snapshot.
+        /// The id of the snapshot export.
         export: RemoteRequestId,
-        /// The last name before the rows.
+        /// The last multihash of the previous chunk; `None` for the first chunk.
         after: Option<Multihash>,
-        /// Whether more rows follow.
+        /// Whether more chunks follow.
         rest: ChunkContinuation,
         /// The expected digest of the bytes.
         digest: BodyDigest,
@@ -185,7 +185,8 @@ pub enum BulkTransferHeader {
 }
 
 impl BulkTransferHeader {
-    /// The name of the block after the header, if any; the bytes must be checked against the name before use.
+    /// Returns the multihash of the block that follows the header; `None` for a snapshot chunk. Verify the bytes
+    /// against it before using them.
     #[must_use]
     pub const fn name(&self) -> Option<Multihash> {
         match self {

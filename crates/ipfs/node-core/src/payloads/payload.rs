@@ -1,4 +1,4 @@
-//! Handles of payloads, and the payload names in log entries.
+//! Payload handles, and the descriptors by which log entries reference payloads.
 
 use core::fmt::Debug;
 
@@ -7,8 +7,8 @@ use blockraft_types::Position;
 
 /// A handle of a block's bytes, cheap to clone.
 ///
-/// A production node uses [`VouchedBlock`] with shared bytes; for a simulation, a name and a length are enough. The
-/// creator of a payload guarantees that the bytes hash to the name: the exchange never reads them.
+/// A production node uses [`VouchedBlock`] with shared bytes; for a simulation, a multihash and a length are enough.
+/// The creator of a payload guarantees that the bytes match the multihash: the exchange never reads them.
 pub trait Payload: Clone + Debug {
     /// The block's multihash.
     fn name(&self) -> Multihash;
@@ -16,13 +16,14 @@ pub trait Payload: Clone + Debug {
     /// The length in bytes.
     fn length(&self) -> u32;
 
-    /// The name and the length.
+    /// Returns the block's multihash and length.
     fn named(&self) -> BlockDescriptor {
         BlockDescriptor { name: self.name(), length: self.length() }
     }
 }
 
-/// A block as named by a log entry, and the simplest [`Payload`]: without bytes.
+/// A block's multihash and length, by which a log entry references it. Also the simplest [`Payload`], one without
+/// bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BlockDescriptor {
     /// The block's multihash.
@@ -31,12 +32,12 @@ pub struct BlockDescriptor {
     pub length: u32,
 }
 
-/// The payloads needed by an entry: the blocks of its puts, except inlined bodies.
+/// The payloads that must be stored before an entry is appended: the blocks of its puts, except inlined ones.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EntryBlocks {
     /// Term and index of the entry.
     pub position: Position,
-    /// The named blocks; empty for entries without payloads.
+    /// The blocks that the entry references; empty for entries without payloads.
     pub names: Vec<BlockDescriptor>,
 }
 

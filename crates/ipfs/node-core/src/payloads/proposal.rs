@@ -1,4 +1,5 @@
-//! Proposals at the leader: the wait for durable payloads, and the leases until the entry is in the log.
+//! Tracks the leader's proposals while they wait for their payloads to be durable, and keeps those payloads leased
+//! until the entry is in the log.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,13 +21,14 @@ pub(crate) struct PendingProposals {
 #[derive(Debug)]
 struct PendingProposal {
     names: Vec<BlockDescriptor>,
-    /// The names that weren't durable at the start, each with every length claimed for it.
+    /// The blocks that weren't durable when the proposal was opened, once for each length that the proposal declares
+    /// for them.
     claims: BTreeSet<BlockDescriptor>,
     missing: BTreeSet<Multihash>,
     deadline: u64,
 }
 
-/// A finished wait.
+/// The outcome for a proposal that was waiting for its payloads.
 #[derive(Debug)]
 pub(crate) enum FinishedProposal {
     Ready(PendingProposalId),
@@ -38,7 +40,7 @@ impl PendingProposals {
         self.waiting_count
     }
 
-    /// Leases the payloads and returns the payloads not durable yet.
+    /// Registers a proposal and leases its payloads. Returns those that aren't durable yet.
     pub(crate) fn open<P: Payload>(
         &mut self,
         ticket: PendingProposalId,
@@ -84,7 +86,7 @@ impl PendingProposals {
         settled
     }
 
-    /// Ends the leases, and returns the names still missing.
+    /// Removes a proposal and releases its leases. Returns the payloads that it was still waiting for.
     pub(crate) fn close<P: Payload>(
         &mut self,
         ticket: PendingProposalId,

@@ -1,11 +1,11 @@
-//! Deletion of unused blocks: blocks without a row, an entry in the un-compacted log, or a lease.
+//! Deletion of unused blocks: those that aren't in the catalog, referenced by the uncompacted log, or leased.
 //!
-//! The state machine owns the rows, so a row query is an effect, and its response is an input. The query can't race
-//! with applied entries. A block gets a row only through an entry, and the ledger cancels a query as soon as the name
-//! gets an entry, a lease or a put, or is deleted; a late response has an outdated ticket and is ignored.
+//! The state machine owns the catalog, so a catalog query is an effect, and its response is an input. The query can't
+//! race with applied entries. A block enters the catalog only through an entry, and the ledger cancels a query as soon
+//! as the block gets an entry, a lease or a put, or is deleted; a late response has an outdated id and is ignored.
 //!
-//! No deletion starts before replay has rebuilt the set of names, and names leave the set only through a *synced*
-//! compaction.
+//! No deletion starts before replay has rebuilt the set of blocks that the log references, and blocks leave the set
+//! only through a *synced* compaction.
 //!
 //! Deleted blocks that wait for their entries to leave the log trigger a compaction:
 //!
@@ -34,10 +34,11 @@ pub(crate) struct PayloadReclaimer {
     checks: BTreeMap<CatalogQueryId, ReclaimCheck>,
     checking: usize,
     sweep: StartupSweep,
-    /// Whether the next page of the store's listing was requested by another component. Pages have no tickets to tell
-    /// them apart.
+    /// Whether the outstanding page of the store's listing was requested by snapshot cleanup rather than by the sweep.
+    /// Pages have no ids to tell them apart.
     is_lent: bool,
-    /// If set, the sweep waits: the blocks of lost log entries would look like orphans.
+    /// The lost tail of the log, until it is recovered. The sweep for orphans waits meanwhile, because the lost
+    /// entries' blocks would look like orphans.
     lost: Option<LostLogTail>,
 }
 
@@ -45,20 +46,20 @@ pub(crate) struct PayloadReclaimer {
 enum ReclaimCheck {
     /// Blocks due for reclamation.
     Due(Vec<Multihash>),
-    /// Blocks of a sweep page unknown to the ledger, and the start of the next page.
+    /// The blocks on one page of the orphan sweep that the ledger doesn't track, and the cursor for the next page.
     Swept(Vec<BlockDescriptor>, Option<Multihash>),
 }
 
-/// The sweep through the store after start-up.
+/// The progress of the startup sweep, which lists the store to find orphaned blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum StartupSweep {
     AwaitReplay,
-    /// The next page starts after this name, at this tick.
+    /// The sweep pauses until tick `until`, then lists the blocks that follow the multihash `after`.
     Pause {
         after: Option<Multihash>,
         until: u64,
     },
-    /// Waiting for a page, or for the response to its row query. `again` is the tick at which the sweep restarts
+    /// Waiting for a page, or for the catalog query about its blocks. `again` is the tick at which the sweep restarts
     /// afterwards, if it has to: a second page requested now could be mistaken for this one.
     Page {
         again: Option<u64>,
@@ -75,7 +76,8 @@ impl PayloadReclaimer {
         self.lost = Some(lost);
     }
 
-    /// Notes the term of a new entry, or of an installed snapshot.
+    /// Records the term of a new entry or an installed snapshot. Resumes the orphan sweep if that term shows that the
+    /// log's lost tail is recovered.
     pub(crate) fn log_reaches(&mut self, term: Term) {
         self.lost.take_if(|lost| lost.is_recovered_by(term));
     }
@@ -114,19 +116,21 @@ impl PayloadReclaimer {
         }
     }
 
-    /// Lets another component ask for a page of the store, unless a page is expected.
+    /// Reserves the next page of the store's listing for a component other than the sweep. Returns `false` if a page is
+    /// already outstanding or the replay hasn't finished.
     pub(crate) const fn lend_listing(&mut self) -> bool {
         let is_free = !self.is_lent && matches!(self.sweep, StartupSweep::Pause { .. } | StartupSweep::Done);
         self.is_lent |= is_free;
         is_free
     }
 
-    /// Records that a page has arrived. Returns whether another component requested it.
+    /// Records that a page of the store's listing has arrived. Returns whether it was reserved with `lend_listing`.
     pub(crate) const fn end_loan(&mut self) -> bool {
         core::mem::replace(&mut self.is_lent, false)
     }
 
-    /// Handles a page of the sweep.
+    /// Handles a page of the store's listing for the orphan sweep, by querying the catalog for the blocks that the
+    /// ledger doesn't track.
     pub(crate) fn listed<P: Payload>(
         &mut self,
         entries: Vec<BlockDescriptor>,
@@ -146,7 +150,7 @@ impl PayloadReclaimer {
         self.ask(CatalogQueryId(tickets.draw()), ReclaimCheck::Swept(unknown, next), names, out);
     }
 
-    /// Handles the response to a row query.
+    /// Handles the response to a `CheckRows` effect: `absent` lists the blocks that aren't in the catalog.
     pub(crate) fn rows_checked<P: Payload>(
         &mut self,
         ticket: CatalogQueryId,
@@ -165,7 +169,8 @@ impl PayloadReclaimer {
             }
             Some(ReclaimCheck::Swept(unknown, next)) => {
                 self.checking -= unknown.len();
-                // Orphans are checked again after the grace period, so that any use in the meantime counts.
+                // Only record the orphans for now. They are checked again after the grace period, so that a block that
+                // gets used in the meantime is kept.
                 for named in unknown.into_iter().filter(|named| absent.contains(&named.name)) {
                     ledger.found_orphan(named);
                 }
@@ -174,7 +179,7 @@ impl PayloadReclaimer {
         }
     }
 
-    /// Starts the sweep again, because all rows may have changed.
+    /// Restarts the orphan sweep from the beginning at tick `at`, because any block may have left the catalog.
     pub(crate) fn sweep_again(&mut self, at: u64) {
         match &mut self.sweep {
             StartupSweep::AwaitReplay => {}

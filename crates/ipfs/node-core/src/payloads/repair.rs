@@ -1,4 +1,5 @@
-//! Repairs of damaged or missing copies of visible blocks, with their deadlines.
+//! The repairs in progress, with their deadlines. A repair replaces a damaged or missing local copy of a block that is
+//! in the catalog.
 
 use std::collections::BTreeMap;
 

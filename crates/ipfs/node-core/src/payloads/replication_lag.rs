@@ -9,7 +9,7 @@ use blockraft_types::{Incarnation, LogIndex, Membership, NodeId};
 
 /// How far a member lags, as known to the leader.
 ///
-/// A member that hasn't responded to this leader yet counts as empty.
+/// A member that hasn't responded to this leader yet is assumed to have an empty log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReplicationLag {
     /// The member.
@@ -23,16 +23,17 @@ pub struct ReplicationLag {
     pub entries: u64,
 }
 
-/// The leader's view of the logs, the input for computing replication lag.
+/// The leader's knowledge of its own log and of each member's progress, from which replication lag is computed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReplicationLagInputs {
-    /// The index up to which each member's log is known to match the leader's. A missing member counts as empty.
+    /// The index up to which each member's log is known to match the leader's. A member that isn't in the map is
+    /// assumed to have an empty log.
     pub matched: BTreeMap<NodeId, LogIndex>,
-    /// The compacted end of the leader's log.
+    /// The last index that was compacted out of the leader's log.
     pub compacted: LogIndex,
     /// The last entry of the leader's log.
     pub last: LogIndex,
-    /// Bytes of all visible blocks.
+    /// The total size of all blocks in the catalog, in bytes.
     pub state_bytes: u64,
 }
 
@@ -46,7 +47,7 @@ pub enum QuorumSafetyMargin {
     Enough,
     /// In some active configuration, too few voters are close to the end of the leader's log.
     Short {
-        /// The voters of all active configurations that are not close.
+        /// The voters, of any active configuration, that lag too far behind the leader.
         far: BTreeSet<NodeId>,
     },
 }
@@ -59,9 +60,9 @@ impl ReplicationLag {
     }
 }
 
-/// Whether the group has a close voter in reserve.
+/// Determines whether the group has a spare voter, beyond a majority, that is nearly up to date.
 ///
-/// A voter without an entry in `lags` counts as far.
+/// A voter that isn't in `lags` counts as far behind.
 #[must_use]
 pub fn reserve(membership: &Membership, lags: &[ReplicationLag]) -> QuorumSafetyMargin {
     let close: BTreeSet<NodeId> = lags.iter().filter(|lag| lag.is_close()).map(|lag| lag.node).collect();
@@ -73,7 +74,7 @@ pub fn reserve(membership: &Membership, lags: &[ReplicationLag]) -> QuorumSafety
     if halves.contains(&ConfigurationLag::Enough) { QuorumSafetyMargin::Enough } else { QuorumSafetyMargin::Impossible }
 }
 
-/// The result for one active configuration alone.
+/// The `QuorumSafetyMargin` of a single voter configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ConfigurationLag {
     Impossible,
@@ -90,14 +91,15 @@ fn of_configuration(voters: &BTreeMap<NodeId, Incarnation>, close: &BTreeSet<Nod
     if needed <= close { ConfigurationLag::Enough } else { ConfigurationLag::Short }
 }
 
-/// The most payload bytes a close voter may lack: a few seconds of copying.
+/// The maximum number of payload bytes that a voter may lack and still count as nearly up to date: a few seconds of
+/// copying.
 ///
-/// The data plane accepts 64 MiB of puts at once.
+/// For comparison, the data plane accepts 64 MiB of puts at once.
 pub(crate) const CLOSE_BYTES_MAX: u64 = 256 << 20;
 
-/// The most entries a close voter may lack.
+/// The maximum number of entries that a voter may lack and still count as nearly up to date.
 ///
-/// By default a leader has at most 6,400 in flight per follower: 64 appends of 100.
+/// For comparison, by default a leader has at most 6,400 in flight per follower: 64 appends of 100.
 pub(crate) const CLOSE_ENTRIES_MAX: u64 = 10_000;
 
 #[cfg(test)]

@@ -1,13 +1,13 @@
-//! The cost of the applied entries that an export keeps in the log.
+//! The disk space used by the applied entries that a snapshot export keeps from being compacted.
 //!
-//! Entries cost their own bytes, inlined blocks included, and the blocks that they delete. Visible blocks cost nothing:
-//! they stay without an export too.
+//! An entry's cost is its own size, including inlined blocks, plus the blocks that it deletes. Blocks still in the
+//! catalog cost nothing, because they would be kept without the export too.
 
 use std::collections::BTreeMap;
 
 use blockraft_types::LogIndex;
 
-/// The cost of each kept entry, and the sum.
+/// The space that each log entry retained for a snapshot export takes, and the total.
 #[derive(Debug, Default)]
 pub(crate) struct RetainedLog {
     entries: BTreeMap<LogIndex, RetentionCost>,
@@ -48,5 +48,5 @@ impl RetentionCost {
     }
 }
 
-/// An estimate for a put or a delete in the log, without inlined bytes.
+/// The estimated size in bytes of a put or delete command in the log, excluding any inlined block.
 const COMMAND_BYTES: u64 = 64;

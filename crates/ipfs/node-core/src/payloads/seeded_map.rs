@@ -10,15 +10,16 @@ use indexmap::IndexMap;
 /// A hash map whose order follows from the insertions and removals alone, so that a simulated run can be repeated.
 pub(crate) type SeededMap<K, V> = IndexMap<K, V, FixedState>;
 
-/// A map by the name of a block.
+/// A map keyed by a block's multihash.
 pub(crate) type NameMap<V> = SeededMap<Multihash, V>;
 
-/// An empty map. Clients don't know the nonce, and so can't choose blocks that collide.
+/// Creates an empty map whose hasher is seeded with the boot nonce. Clients don't know the nonce, and so can't choose
+/// blocks that collide.
 pub(crate) fn seeded_map<K, V>(BootNonce(seed): BootNonce) -> SeededMap<K, V> {
     SeededMap::with_hasher(FixedState::with_seed(seed))
 }
 
-/// Frees the memory of a map that was much larger.
+/// Shrinks a map whose capacity is far larger than its current size.
 pub(crate) fn shrink<K: Hash + Eq, V>(map: &mut SeededMap<K, V>) {
     let kept = KEPT_MIN.max(2 * map.len());
     if 4 * kept < map.capacity() {
@@ -26,7 +27,7 @@ pub(crate) fn shrink<K: Hash + Eq, V>(map: &mut SeededMap<K, V>) {
     }
 }
 
-/// The capacity that is kept when a map shrinks: a busy node tracks about this many blocks.
+/// The minimum capacity to which a map is shrunk: a busy node tracks about this many blocks.
 const KEPT_MIN: usize = 4_096;
 
 #[cfg(test)]

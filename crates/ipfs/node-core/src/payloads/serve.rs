@@ -34,7 +34,8 @@ impl PeerFetchServer {
         (ledger, tickets, out): (&mut BlockLedger<P>, &mut RequestIdAllocator, &mut Vec<ExchangeEffect<P>>),
     ) {
         if let Some((_, open)) = self.tickets.get(&(from, fetch.name)).and_then(|serve| self.open.get_mut(serve)) {
-            // If the read ends in a refusal, that refusal carries the ticket of the newest request.
+            // Only update the request id, so that a refusal from the read in progress responds to the peer's newest
+            // request.
             open.ticket = fetch.ticket;
             return;
         }
@@ -56,7 +57,7 @@ impl PeerFetchServer {
         out.push(ExchangeEffect::Serve { to: from, serve, ticket: fetch.ticket, name: fetch.name });
     }
 
-    /// Handles the end of a read.
+    /// Finishes a read for a peer: releases the lease, and tells the peer if the block was absent or damaged.
     pub(crate) fn served<P: Payload>(
         &mut self,
         serve: PeerReadId,

@@ -1,9 +1,9 @@
-//! Frees space for a snapshot: a full store drops the blocks that the snapshot doesn't name.
+//! Frees space for a snapshot: a full store drops the blocks that the snapshot doesn't reference.
 //!
-//! The store and the snapshot both list names in order, so a page of each is enough for the comparison.
+//! The store and the snapshot both list blocks in multihash order, so a page of each is enough for the comparison.
 //!
-//! Until the snapshot is installed, the follower's old rows and entries may have no payloads. This is safe without a
-//! marker on disk:
+//! Until the snapshot is installed, the follower's old catalog records and log entries may have no payloads. This is
+//! safe without a marker on disk:
 //!
 //! - No needed copy is deleted. The snapshot is committed and newer than every entry that this log has held, and any
 //!   append stops the deletions. So every put of a dropped block in this log was either undone by a committed delete or
@@ -12,7 +12,7 @@
 //! - A later put doesn't rely on the old copy, because the gate checks the block store, never the catalog.
 //! - The follower can't become leader before it has the deletes, because a log that lacks a committed entry can't win an
 //!   election. Its log is unchanged, so it can still vote.
-//! - A row without a payload is treated as damage: a read fetches the block or fails.
+//! - A catalog record without a payload is treated as damage: a read fetches the block or fails.
 //! - Log replication may resume instead, under a leader that has retained more entries. If the follower later becomes
 //!   leader, a member that waits for a dropped payload counts as stuck and gets a snapshot.
 //!
@@ -30,10 +30,10 @@ use crate::payloads::manifest::{ChunkContinuation, SnapshotChunk};
 use crate::payloads::payload::{BlockDescriptor, Payload};
 use crate::payloads::reclamation::PayloadReclaimer;
 
-/// One pass through the store that drops the blocks which a snapshot doesn't name.
+/// One pass through the store that deletes the blocks that a snapshot doesn't reference.
 #[derive(Debug)]
 pub(crate) struct SnapshotCleanup {
-    /// Stored blocks that are not compared yet.
+    /// The blocks from the store's listing that haven't been compared with the snapshot yet.
     page: VecDeque<BlockDescriptor>,
     listing: StoreListingState,
 }
@@ -45,13 +45,13 @@ enum StoreListingState {
     Over,
 }
 
-/// What the walk needs next.
+/// What the cleanup pass is waiting for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CleanupStep {
-    /// The store has to list or to delete.
+    /// The block store must return the next page of its listing, or finish some deletions.
     Store,
     NextChunk,
-    /// The walk is over.
+    /// The cleanup pass is complete.
     Nothing,
 }
 
@@ -60,7 +60,7 @@ impl SnapshotCleanup {
         Self { page: VecDeque::new(), listing: StoreListingState::Next { after: None } }
     }
 
-    /// Takes a page of the store, unless an earlier walk asked for the page.
+    /// Accepts a page of the store's listing. Ignores a page that an earlier cleanup pass requested.
     pub(crate) fn listed(&mut self, entries: Vec<BlockDescriptor>, next: Option<Multihash>) {
         if self.listing == StoreListingState::Asked {
             // An empty page ends the listing too. Otherwise a store that returns no entries would be asked for ever.
@@ -73,7 +73,8 @@ impl SnapshotCleanup {
         }
     }
 
-    /// Drops the stored blocks in the range of `chunk` that the chunk doesn't name, or leaves in a bucket.
+    /// Deletes the stored blocks in the multihash range of `chunk` that the chunk doesn't reference, or that are safe
+    /// in a bucket.
     pub(crate) fn compare<P: Payload>(
         &mut self,
         chunk: &SnapshotChunk,
@@ -83,7 +84,8 @@ impl SnapshotCleanup {
         while let Some(&BlockDescriptor { name, .. }) = self.page.front() {
             match chunk.rows.binary_search_by_key(&name, |row| row.named.name) {
                 Ok(index) if chunk.rows.get(index).is_some_and(|row| !is_dispensable(&row.block_refs)) => {}
-                // A store that lists out of order must not lose the blocks of earlier chunks.
+                // Keep a block that sorts before this chunk. If the store lists out of order, the block may belong to
+                // an earlier chunk.
                 Err(_) if Some(name) <= chunk.after => {}
                 Err(index) if index == chunk.rows.len() && chunk.rest == ChunkContinuation::More => {
                     return CleanupStep::NextChunk;

@@ -6,8 +6,9 @@
 //! a log compacted faster than the receiver reads would require one snapshot after another.
 //!
 //! An export is closed when the receiver is silent for too long (dead or stuck) or when the kept part of the log grows
-//! too large. When space is short, an export is also closed if it keeps deleted blocks from being reclaimed, or if it holds
-//! up an eviction after its receiver has disconnected. The receiver then asks for a newer snapshot and keeps its payloads.
+//! too large. When space is short, an export is also closed if it keeps deleted blocks from being reclaimed, or if it
+//! holds up an eviction after its receiver has disconnected. The receiver then asks for a newer snapshot and keeps the
+//! payloads that it has already fetched.
 //!
 //! By default, a node closes an export after a minute without progress, or when it retains a million log entries, a
 //! million deleted blocks, or 16 GiB of log and deleted blocks while as many bytes have been put.
@@ -39,12 +40,12 @@ pub(crate) struct SnapshotExports {
 #[derive(Debug)]
 struct SnapshotExportState {
     to: NodeId,
-    /// The ticket of the receiver's request.
+    /// The id of the receiver's snapshot request.
     asked: RemoteRequestId,
-    /// The log after this entry is kept.
+    /// The index after which log entries must not be compacted while the export is open.
     pinned: LogIndex,
     kept: RetainedLog,
-    /// Set once the view is open.
+    /// The snapshot's manifest; `None` until the catalog view has been opened.
     manifest: Option<SnapshotManifest>,
     reading: SnapshotViewState,
     used_at: u64,
@@ -59,13 +60,13 @@ impl SnapshotExportState {
     }
 }
 
-/// The use of the consistent view.
+/// Whether the export's consistent view of the catalog is idle, being read or released.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum SnapshotViewState {
     Idle,
-    /// A chunk is on its way from the table to the lane.
+    /// A chunk is being read from the catalog and sent.
     Chunk,
-    /// The receiver has all rows, and the view is released.
+    /// The receiver has all chunks, and the catalog view has been released.
     Over,
 }
 
@@ -107,7 +108,8 @@ impl SnapshotExports {
         out.push(ExchangeEffect::OpenExport { export: ticket });
     }
 
-    /// The view for an export is open, or can't be opened.
+    /// Handles the result of opening an export's catalog view, and sends the manifest to the receiver. `manifest` is
+    /// `None` if opening failed.
     pub(crate) fn opened<P>(
         &mut self,
         ticket: SnapshotExportId,
@@ -128,7 +130,7 @@ impl SnapshotExports {
         out.push(told(export.to, export.asked, tickets.remote(ticket.0), manifest));
     }
 
-    /// The receiver asks for the next rows.
+    /// Handles the receiver's request for the next chunk.
     pub(crate) fn chunk_wanted<P>(
         &mut self,
         from: NodeId,
@@ -145,7 +147,7 @@ impl SnapshotExports {
             return;
         };
         export.note_request(now);
-        // Send one chunk at a time, so that repeated requests cost nothing.
+        // Ignore the request if a chunk is already being sent, so that repeated requests cost nothing.
         if export.reading == SnapshotViewState::Idle {
             export.reading = SnapshotViewState::Chunk;
             let rows_max = config.chunk_rows_max;
@@ -157,7 +159,7 @@ impl SnapshotExports {
         }
     }
 
-    /// The lane has taken or lost a chunk.
+    /// Records that sending a chunk has finished, successfully or not, so that the next may be sent.
     pub(crate) fn chunk_sent(&mut self, ticket: SnapshotExportId, now: u64) {
         if let Some(export) = self.open.get_mut(&ticket) {
             if export.reading == SnapshotViewState::Chunk {
@@ -167,7 +169,8 @@ impl SnapshotExports {
         }
     }
 
-    /// The receiver has made progress and asks to keep the log. The export ends when the receiver has caught up.
+    /// Handles the receiver's progress report, which asks to keep retaining the log. Ends the export once the receiver
+    /// has caught up.
     pub(crate) fn needed<P>(
         &mut self,
         from: NodeId,
@@ -196,7 +199,7 @@ impl SnapshotExports {
         }
     }
 
-    /// The receiver no longer needs the snapshot.
+    /// Closes an export at its receiver's request.
     pub(crate) fn closed<P>(&mut self, from: NodeId, ticket: SnapshotExportId, out: &mut Vec<ExchangeEffect<P>>) {
         if self.open.get(&ticket).is_some_and(|export| export.to == from) {
             self.close(ticket, out);
@@ -207,12 +210,13 @@ impl SnapshotExports {
         self.open.values_mut().filter(|export| export.to == peer).for_each(|export| export.is_interrupted = true);
     }
 
-    /// Adds to the cost of the applied entry at `index`.
+    /// Adds `cost` to the space that every open export attributes to retaining the applied entry at `index`.
     pub(crate) fn charge(&mut self, index: LogIndex, cost: RetentionCost) {
         self.open.values_mut().for_each(|export| export.kept.add(index, cost));
     }
 
-    /// Charges a deleted block to its delete entry. Asks the store for the length, if an export keeps the block.
+    /// If an export keeps a deleted block from being reclaimed, adds the block to the retention cost of the delete
+    /// entry at `index`. Queries the store for the block's length if necessary.
     pub(crate) fn deleted<P: Payload>(
         &mut self,
         name: Multihash,
@@ -227,7 +231,8 @@ impl SnapshotExports {
         }
     }
 
-    /// Charges a deleted block once no store operation on the block is in progress.
+    /// Adds a deleted block's length to the retention cost of its delete entry, once no store operation on the block is
+    /// in progress.
     pub(crate) fn measured<P: Payload>(&mut self, name: Multihash, ledger: &BlockLedger<P>) {
         if let Some(&index) = self.unmeasured.get(&name)
             && ledger.presence(name) != LocalBlockPresence::Busy
@@ -250,7 +255,8 @@ impl SnapshotExports {
     ) {
         let is_over = |export: &mut SnapshotExportState| {
             let kept = export.kept.keep_after(export.pinned);
-            // Deletes alone take no further space.
+            // Count no more than was written since the snapshot: retaining deleted blocks doesn't by itself increase
+            // disk usage.
             let bytes = kept.bytes.min(written(export.pinned));
             export.used_at.saturating_add(config.export_ticks_max) <= now
                 || applied.since(export.pinned).max(kept.deleted_blocks) > config.pinned_entries_max
@@ -267,7 +273,8 @@ impl SnapshotExports {
         self.close_if(|export| export.pinned < index, out);
     }
 
-    /// As [`close_keeping`](Self::close_keeping), but spares the exports that are in use.
+    /// As [`close_keeping`](Self::close_keeping), but only closes exports whose receiver has disconnected and not used
+    /// them since.
     pub(crate) fn close_interrupted_keeping<P>(&mut self, index: LogIndex, out: &mut Vec<ExchangeEffect<P>>) {
         self.close_if(|export| export.is_interrupted && export.pinned < index, out);
     }

@@ -1,15 +1,16 @@
-//! The import of a snapshot: chunks of names from one peer, payloads from all peers.
+//! The import of a snapshot: chunks of block records from one peer, payloads from all peers.
 //!
-//! Names arrive in order, at most two chunks ahead. A chunk is passed to the state machine only when all named blocks
-//! are durable on this node, in a bucket, or lost on all members. Blocks that are already durable are
+//! Block records arrive in multihash order, at most two chunks ahead. A chunk is passed to the state machine only when
+//! all its blocks are durable on this node, in a bucket, or lost on all members. Blocks that are already durable are
 //! not fetched, whether they came from an earlier import, another snapshot or the log.
 //!
 //! The exporting peer may fail or close its export. The import then asks the current leader for a newer snapshot;
 //! chunks of different snapshots are never mixed, and received payloads are kept. While payloads arrive, and afterwards
 //! until the log has caught up, the exporting peer is regularly asked to keep its log.
 //!
-//! A node without enough free space first reads the names of a snapshot only to drop other blocks. A block that no peer
-//! delivers is skipped. An import that can't finish for either reason begins again, with growing pauses.
+//! A node without enough free space first reads a snapshot's block list only to delete the blocks that aren't on it. A
+//! block that no peer delivers is skipped. An import that can't finish for either reason begins again, with growing
+//! pauses.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -34,18 +35,19 @@ use crate::payloads::view::ClusterView;
 
 #[derive(Debug)]
 pub(crate) struct SnapshotImport {
-    /// The leader's last offer: the leader, and the last entry to be covered by the snapshot.
+    /// The latest snapshot offer: the leader that made it, and the minimum log index that the snapshot must cover.
     offer: Option<(NodeId, LogIndex)>,
     stage: ImportStage,
     failures: SnapshotImportFailures,
-    /// The greatest position that the log has held since the start.
+    /// The highest position that the local log has contained since the process started.
     newest: Position,
     leftovers: LeftoverImportRows,
-    /// The installed snapshot; the exporting peer keeps its log after the snapshot until the local log has caught up.
+    /// The export of the snapshot that was last installed. The exporting peer retains the entries after that snapshot
+    /// until the local log has caught up.
     followed: Option<RemoteSnapshotExport>,
-    /// The number of names that the state machine has stored since the start.
+    /// The number of snapshot block records imported since the process started.
     pub(crate) imported: u64,
-    /// The number of non-empty blocks of the current snapshot that it has stored.
+    /// The number of non-empty blocks imported from the current snapshot.
     pub(crate) snapshot_blocks: u64,
 }
 
@@ -53,12 +55,13 @@ pub(crate) struct SnapshotImport {
 #[derive(Debug)]
 struct SnapshotImportFailures {
     lost: LostBlocks,
-    /// Whether the store has dropped blocks since an import last stopped for lack of space.
+    /// Whether the blocks that the snapshot doesn't reference have been deleted since an import last stopped for lack
+    /// of space.
     has_shed: bool,
-    /// The size of a snapshot that didn't fit even after the store had dropped the other blocks.
+    /// The size in bytes of a snapshot that didn't fit even after the blocks that it doesn't reference were deleted.
     unfit_bytes: Option<u64>,
     pauses: u32,
-    /// The attempts that ended because a chunk didn't come in time.
+    /// The number of import attempts that ended because a chunk request timed out.
     silences: u32,
 }
 
@@ -72,15 +75,16 @@ impl SnapshotImportFailures {
         doubled.min(config.export_ticks_max / 2).max(config.fetch_ticks_max)
     }
 
-    /// The ticks before the next attempt. Each attempt reads all names, so a large state gets longer pauses.
+    /// Returns the delay in ticks before the next import attempt. Each attempt reads the whole block list, so a large
+    /// snapshot gets longer delays.
     fn pause(&self, manifest: &SnapshotManifest, config: &PayloadExchangeConfig) -> u64 {
         let doubled = config.fetch_ticks_max.saturating_mul(2 << self.pauses.min(16));
         doubled.min(config.export_ticks_max / 2).max((manifest.blocks / 1_000).saturating_mul(config.sweep_ticks))
     }
 }
 
-/// Whether rows of an interrupted earlier import may exist beside the state. Such rows protect their payloads from
-/// reclamation, so that the next import finds the payloads.
+/// Whether the catalog's inactive slot may hold block records from an interrupted import. Such records protect their
+/// payloads from reclamation, so that the next import needn't fetch them again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum LeftoverImportRows {
     Possible,
@@ -97,13 +101,13 @@ enum ImportStage {
         asked_at: u64,
     },
     Pulling(Box<SnapshotDownload>),
-    /// All blocks are here, except some that only members that are down may have.
+    /// The import pauses before its next attempt, because some blocks may exist only on members that are down.
     Resting {
         until: u64,
     },
     /// The state machine is making the import durable.
     Sealing(SnapshotSource),
-    /// The snapshot was passed to consensus, which decides.
+    /// The snapshot was handed to Raft, which decides whether to install it.
     Complete(SnapshotSource),
 }
 
@@ -111,7 +115,8 @@ enum ImportStage {
 struct RemoteSnapshotExport {
     from: NodeId,
     export: RemoteRequestId,
-    /// The last durable entry of the local log, and the last entry reported to the exporting peer.
+    /// The index of the last durable entry in the local log. `told` is the last such index reported to the exporting
+    /// peer.
     durable: LogIndex,
     told: LogIndex,
     told_at: u64,
@@ -128,9 +133,9 @@ struct SnapshotSource {
 #[derive(Debug)]
 struct SnapshotDownload {
     source: SnapshotSource,
-    /// The first chunk is being completed.
+    /// The received chunks whose payloads are being fetched, in import order.
     chunks: VecDeque<IncompleteChunk>,
-    /// The last name of the last received chunk.
+    /// The last multihash of the last received chunk.
     after: Option<Multihash>,
     names: ChunkRequestState,
     requests: u32,
@@ -138,9 +143,9 @@ struct SnapshotDownload {
     told_at: u64,
     /// When the last payload was found durable.
     moved_at: u64,
-    /// Set if the snapshot's names are read only to free space in the store.
+    /// Set if this attempt reads the snapshot's block list only to delete unreferenced blocks from a full store.
     snapshot_cleanup: Option<SnapshotCleanup>,
-    /// Whether rows were left out, so that the snapshot can't be installed.
+    /// Whether unavailable blocks were skipped, so that this snapshot can't be installed.
     has_gaps: bool,
 }
 
@@ -160,7 +165,7 @@ enum ChunkRequestState {
 #[derive(Debug)]
 struct IncompleteChunk {
     chunk: SnapshotChunk,
-    /// The number of rows examined so far.
+    /// The number of the chunk's blocks that have been leased and checked for a local copy so far.
     begun: usize,
     /// The examined blocks that are not durable on this node.
     missing: BTreeSet<Multihash>,
@@ -170,11 +175,11 @@ struct IncompleteChunk {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum SnapshotHandoverState {
     NotYet,
-    /// The state machine is writing the rows.
+    /// The chunk was handed to the state machine, which is writing it.
     Over,
 }
 
-/// The context of an import step.
+/// The parts of the exchange that the snapshot import uses while it handles one event.
 pub(crate) struct ImportContext<'a, P> {
     pub(crate) now: u64,
     pub(crate) config: &'a PayloadExchangeConfig,
@@ -204,16 +209,16 @@ impl SnapshotImport {
         }
     }
 
-    /// Handles an offer: the leader can't send the entries missing here. A running import continues if its snapshot is
-    /// recent enough, whatever its source.
+    /// Handles a snapshot offer, which the leader makes when it can't send the entries that this node lacks. A running
+    /// import continues if its snapshot is recent enough, whatever its source.
     pub(crate) fn offered<P: Payload>(&mut self, from: NodeId, least: LogIndex, round: &mut ImportContext<'_, P>) {
         self.offer = Some((from, least));
         let covers = match &self.stage {
             ImportStage::Idle => false,
             ImportStage::Asking { from: asked, .. } => *asked == from,
             ImportStage::Pulling(pull) => pull.source.manifest.position.index >= least,
-            // The snapshot is about to be installed, and meanwhile no other import may write beside the state. If the
-            // snapshot is too old, the leader's next offer will tell.
+            // Don't restart at this stage: no other import may write to the catalog's inactive slot while the snapshot
+            // is about to be installed. If it is too old, the leader will offer another.
             ImportStage::Resting { .. } | ImportStage::Sealing(_) | ImportStage::Complete(_) => true,
         };
         if !covers {
@@ -221,7 +226,7 @@ impl SnapshotImport {
         }
     }
 
-    /// Ends the import: the log grows without a snapshot.
+    /// Cancels the snapshot import because an entry was appended: log replication is working without a snapshot.
     pub(crate) fn log_grows<P: Payload>(&mut self, round: &mut ImportContext<'_, P>) {
         self.offer = None;
         let is_under_way =
@@ -247,7 +252,7 @@ impl SnapshotImport {
         }
     }
 
-    /// Handles a page of the store.
+    /// Passes a page of the store's listing to the cleanup that is freeing space for the snapshot.
     pub(crate) fn listed<P: Payload>(
         &mut self,
         page: Vec<BlockDescriptor>,
@@ -269,7 +274,7 @@ impl SnapshotImport {
         }
     }
 
-    /// Handles an opened export at a peer.
+    /// Handles a peer's response to the snapshot request, and starts downloading the snapshot.
     pub(crate) fn opened<P: Payload>(
         &mut self,
         from: NodeId,
@@ -284,7 +289,8 @@ impl SnapshotImport {
         if self.offer.is_some_and(|(_, least)| opened.manifest.position.index < least) {
             return self.ask(round);
         }
-        // The offer may be outdated. A snapshot says nothing about the blocks of later entries.
+        // Allow the cleanup only if the snapshot is newer than every local entry. The offer may be outdated, and a
+        // snapshot doesn't reference the blocks of later entries.
         let position = opened.manifest.position;
         let supersedes = self.newest < position && round.applied < position.index;
         self.failures.lost.begin();
@@ -302,7 +308,7 @@ impl SnapshotImport {
         self.advance(round);
     }
 
-    /// Handles a closed export at a peer.
+    /// Handles a peer's report that its export is closed. Requests a new snapshot if chunks are still missing.
     pub(crate) fn gone<P: Payload>(&mut self, export: RemoteRequestId, round: &mut ImportContext<'_, P>) {
         self.followed.take_if(|followed| followed.export == export);
         if matches!(&self.stage, ImportStage::Pulling(pull) if pull.source.export == export && pull.names != ChunkRequestState::All)
@@ -311,7 +317,7 @@ impl SnapshotImport {
         }
     }
 
-    /// Accepts the next rows. Unrequested rows and rows of other snapshots are dropped.
+    /// Accepts the next chunk. Unrequested chunks and chunks of other snapshots are dropped.
     pub(crate) fn arrived<P: Payload>(
         &mut self,
         export: RemoteRequestId,
@@ -367,7 +373,8 @@ impl SnapshotImport {
         }
     }
 
-    /// The state machine has stored the first chunk beside its state: the rows protect their blocks from now on.
+    /// Handles the state machine's confirmation that it has written the oldest pending chunk. The imported records
+    /// protect their blocks from now on.
     pub(crate) fn imported<P: Payload>(&mut self, round: &mut ImportContext<'_, P>) {
         let ImportStage::Pulling(pull) = &mut self.stage else { return };
         let Some(filling) = pull.chunks.pop_front_if(|filling| filling.handed == SnapshotHandoverState::Over) else {
@@ -376,7 +383,8 @@ impl SnapshotImport {
         self.imported += filling.chunk.rows.len() as u64;
         let blocks = filling.chunk.rows.iter().filter(|row| row.named.length > 0).count() as u64;
         self.snapshot_blocks = filling.chunk.after.map_or(0, |_| self.snapshot_blocks) + blocks;
-        // Without this call the ledger would keep a record of every block until the end of the grace period.
+        // Mark the blocks as being in the catalog. Otherwise the ledger would keep tracking every one of them until its
+        // grace period ends.
         filling.chunk.rows.iter().for_each(|row| round.ledger.created(row.named.name));
         release(&filling, round.ledger);
         if filling.chunk.rest == ChunkContinuation::Nothing && pull.has_gaps {
@@ -410,7 +418,7 @@ impl SnapshotImport {
         }
     }
 
-    /// Consensus has installed the snapshot: delete the previous state.
+    /// Finishes the import after Raft has installed the snapshot, and deletes the previous catalog state.
     pub(crate) fn installed<P: Payload>(&mut self, position: Position, round: &mut ImportContext<'_, P>) {
         if let ImportStage::Complete(source) = &self.stage
             && source.manifest.position == position
@@ -427,7 +435,7 @@ impl SnapshotImport {
         }
     }
 
-    /// Consensus doesn't need the snapshot: delete the import.
+    /// Discards the imported snapshot, because Raft no longer needs it.
     pub(crate) fn unneeded<P: Payload>(&mut self, position: Position, round: &mut ImportContext<'_, P>) {
         if matches!(&self.stage, ImportStage::Complete(source) if source.manifest.position == position) {
             self.abandon(round);
@@ -439,8 +447,8 @@ impl SnapshotImport {
 
     /// Handles a block missing at all reachable peers, including the leader.
     ///
-    /// The import continues without the block. The row stays only if the block is lost for certain: an earlier snapshot
-    /// missed the same row, and no member is down.
+    /// The import continues without the block. Its record is imported only if the block is certainly lost: it was
+    /// unavailable for an earlier snapshot too, and no member is down.
     pub(crate) fn nobody_has<P: Payload>(&mut self, name: Multihash, round: &mut ImportContext<'_, P>) {
         let ImportStage::Pulling(pull) = &mut self.stage else { return };
         let Some(filling) = pull.chunks.iter_mut().find(|filling| filling.missing.contains(&name)) else { return };
@@ -479,8 +487,8 @@ impl SnapshotImport {
             ImportStage::Pulling(pull) => {
                 let timeout = self.failures.chunk_timeout(round.config);
                 if matches!(pull.names, ChunkRequestState::Asked { at } if at.saturating_add(timeout) <= round.now) {
-                    // On a slow link, the chunk may be queued behind a large block, which a restart of the import would
-                    // discard.
+                    // Don't restart the import while payloads are outstanding: on a slow link the chunk may be queued
+                    // behind a large block, which a restart would discard.
                     let awaits_blocks = pull.chunks.iter().any(|filling| !filling.missing.is_empty());
                     if pull.requests >= CHUNK_REQUESTS_MAX && !awaits_blocks {
                         self.failures.silences = self.failures.silences.saturating_add(1);
@@ -499,8 +507,8 @@ impl SnapshotImport {
         }
     }
 
-    /// Restarts the import after a pause if the store has no space for its payloads: a newer snapshot may name fewer
-    /// blocks.
+    /// Restarts the import after a pause if the store has no space for its payloads: a newer snapshot may reference
+    /// fewer blocks.
     fn monitor_capacity<P: Payload>(&mut self, round: &mut ImportContext<'_, P>) {
         let ImportStage::Pulling(pull) = &self.stage else { return };
         if !round.lacks_space || pull.chunks.iter().all(|chunk| chunk.missing.is_empty()) {
@@ -535,7 +543,7 @@ impl SnapshotImport {
         round.out.push(ExchangeEffect::ClearImport);
     }
 
-    /// Asks the current leader for a snapshot, starting from the first name.
+    /// Abandons any import in progress, and requests a new snapshot from the leader that last offered one.
     fn ask<P: Payload>(&mut self, round: &mut ImportContext<'_, P>) {
         self.abandon(round);
         let Some((from, least)) = self.offer else { return };
@@ -566,7 +574,8 @@ impl SnapshotImport {
         round.out.push(ExchangeEffect::Send { to: source.from, message: ExchangeMessage::ExportClosed(source.export) });
     }
 
-    /// Starts all possible steps: requests names, examines rows, and passes a complete chunk on.
+    /// Makes all possible progress: requests the next chunk, starts fetching missing payloads, and passes a complete
+    /// chunk to the state machine.
     fn advance<P: Payload>(&mut self, round: &mut ImportContext<'_, P>) {
         let ImportStage::Pulling(pull) = &mut self.stage else { return };
         while let (Some(snapshot_cleanup), Some(filling)) = (&mut pull.snapshot_cleanup, pull.chunks.front()) {
@@ -628,14 +637,14 @@ fn release<P: Payload>(filling: &IncompleteChunk, ledger: &mut BlockLedger<P>) {
     }
 }
 
-/// Whether the names are ascending, starting after the cursor.
+/// Whether the chunk's multihashes are strictly ascending and follow `chunk.after`. Only the last chunk may be empty.
 fn is_in_order(chunk: &SnapshotChunk) -> bool {
     let names = || chunk.after.iter().chain(chunk.rows.iter().map(|row| &row.named.name));
     names().zip(names().skip(1)).all(|(name, next)| name < next)
         && (chunk.rest == ChunkContinuation::Nothing || !chunk.rows.is_empty())
 }
 
-/// The maximum number of chunks in memory: the first is being completed, the second has begun.
+/// The maximum number of snapshot chunks in memory: the one being completed, and the next.
 const CHUNKS_AHEAD: usize = 2;
 
 /// The number of unanswered requests for a chunk before the import asks for a new snapshot.

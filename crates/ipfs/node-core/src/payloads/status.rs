@@ -5,34 +5,34 @@ use blockraft_types::{LogIndex, NodeId};
 use crate::payloads::config::PayloadExchangeConfig;
 use crate::payloads::replication_lag::ReplicationLag;
 
-/// Current counts and bytes, with their limits.
+/// The current counters and queue sizes of payload replication, along with their limits.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExchangeStatus {
     /// The limits of the values below.
     pub bounds: PayloadExchangeConfig,
-    /// Names tracked by the exchange: in the log, leased, staged or being written. Independent of the size of the
-    /// store.
+    /// The number of blocks that the exchange tracks: referenced by the log, leased, staged or being written.
+    /// Independent of the size of the store.
     pub names: usize,
-    /// Names of entries in the un-compacted log, bounded by compaction.
+    /// The number of block references tracked for entries in the uncompacted log.
     pub log_names: usize,
     /// Leases by holder.
     pub leases: LeaseCounts,
-    /// Blocks stored or being written without an entry or a row, as far as they count towards
-    /// [`PayloadExchangeConfig::staged_blocks_max`].
+    /// The number of staged blocks (stored or being written, but referenced by neither a log entry nor the catalog)
+    /// that count towards [`PayloadExchangeConfig::staged_blocks_max`].
     pub staged_blocks: usize,
     /// Bytes of staged blocks.
     pub staged_bytes: u64,
     /// Bytes of payloads being written, from any source, this node's puts included.
     pub arriving_bytes: u64,
-    /// Open puts.
+    /// The number of puts in progress at this node.
     pub puts: usize,
     /// Payload bytes of open puts.
     pub put_bytes: u64,
     /// The lanes to the peers.
     pub lanes: Vec<BulkLaneStatus>,
-    /// Fetches in flight for the gate.
+    /// The number of fetches in flight for entries that are waiting to be appended.
     pub gate_fetches: usize,
-    /// Bytes of fetches for the gate.
+    /// The number of bytes being fetched for entries that are waiting to be appended.
     pub gate_fetch_bytes: u64,
     /// Fetches in flight for repairs and proposals.
     pub other_fetches: usize,
@@ -42,7 +42,7 @@ pub struct ExchangeStatus {
     pub snapshot_fetches: usize,
     /// Bytes of fetches for a snapshot.
     pub snapshot_fetch_bytes: u64,
-    /// Names imported from snapshots since the start.
+    /// The number of block records imported from snapshots since the process started.
     pub imported_names: u64,
     /// Non-empty blocks imported from the current snapshot.
     pub snapshot_blocks: u64,
@@ -50,9 +50,9 @@ pub struct ExchangeStatus {
     pub import: SnapshotImportStatus,
     /// Snapshots being exported to other members.
     pub exports: usize,
-    /// Names of wanted payloads, in flight or not.
+    /// The number of missing payloads that are being fetched or waiting to be fetched.
     pub wanted: usize,
-    /// The first entry held at the gate for lack of a payload.
+    /// The first entry that can't be appended because a payload is missing.
     pub gate_waiting_for: Option<LogIndex>,
     /// Proposals waiting for payloads.
     pub proposals_waiting: usize,
@@ -60,9 +60,9 @@ pub struct ExchangeStatus {
     pub repairs: usize,
     /// Payloads being read for peers.
     pub serves: usize,
-    /// Bytes of inlined bodies not yet written to the store.
+    /// The total size of the inlined blocks not yet written to the store, in bytes.
     pub inline_bytes: u64,
-    /// Deletions and row queries under way.
+    /// The number of blocks being deleted, or being checked against the catalog for deletion.
     pub reclaims: usize,
     /// Blocks reclaimed since the start.
     pub reclaimed: u64,
@@ -71,7 +71,7 @@ pub struct ExchangeStatus {
     pub length_conflicts: u64,
     /// The lag of every member, known only at the leader; empty elsewhere.
     pub lags: Vec<ReplicationLag>,
-    /// The progress of the sweep after start-up.
+    /// The progress of the startup sweep for orphaned blocks.
     pub sweep: OrphanSweepStatus,
     /// Whether the store accepts writes.
     pub store: StoreStatus,
@@ -79,16 +79,16 @@ pub struct ExchangeStatus {
     pub full_peers: Vec<NodeId>,
 }
 
-/// Leases by purpose.
+/// The number of leases, by purpose. A lease keeps a block from being reclaimed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LeaseCounts {
-    /// Puts and proposals.
+    /// Leases for puts and proposals.
     pub proposer: u64,
-    /// Entries admitted or held by the gate.
+    /// Leases for entries that are waiting for payloads, or have been admitted but not yet appended.
     pub gate: u64,
-    /// Reads for peers, and reads announced by the node.
+    /// Leases for reads on behalf of peers, and for the node's own reads.
     pub reader: u64,
-    /// Imports and transfers of snapshots.
+    /// Leases for imports and snapshot transfers.
     pub transfer: u64,
 }
 
@@ -111,8 +111,8 @@ pub struct BulkLaneStatus {
     pub pushes: usize,
     /// Puts queued for capacity because the quorum may need this peer.
     pub waiting: usize,
-    /// Bytes of puts not pushed since the start because the lane was full. The peer fetches the payloads when their
-    /// entries arrive.
+    /// The total size, since the process started, of the payloads that weren't pushed because the lane was full. The
+    /// peer fetches the payloads when their entries arrive.
     pub skipped_bytes: u64,
 }
 
@@ -128,11 +128,11 @@ pub enum SnapshotImportStatus {
 /// The progress of the sweep for orphans that earlier runs of the process left in the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OrphanSweepStatus {
-    /// The sweep waits for the end of replay.
+    /// The sweep is waiting for the startup replay of the log to finish.
     Waiting,
     /// The sweep is listing the store.
     Running,
-    /// The sweep has checked all names.
+    /// The sweep has checked every block in the store.
     Done,
 }
 

@@ -1,30 +1,30 @@
-//! Numbers to match a later event with an earlier request, unique while the process runs.
+//! Ids that match a later event to an earlier request. They are unique within one run of the process.
 
-/// A put requested by a client.
+/// Identifies a put requested by a client.
 ///
 /// The node chooses the number and never reuses it while the process runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PutId(pub u64);
 
-/// A proposal waiting for its payloads.
+/// Identifies a proposal waiting for its payloads.
 ///
 /// The node chooses the number and never reuses it while the process runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PendingProposalId(pub u64);
 
-/// A read of a payload for a peer.
+/// Identifies a read of a payload for a peer.
 ///
 /// The exchange chooses the number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PeerReadId(pub u64);
 
-/// A snapshot exported to a peer.
+/// Identifies a snapshot exported to a peer.
 ///
 /// The exchange chooses the number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SnapshotExportId(pub u64);
 
-/// Identifies a query about catalog rows.
+/// Identifies a query that looks up blocks in the catalog.
 ///
 /// The exchange chooses the number, and ignores responses to outdated queries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

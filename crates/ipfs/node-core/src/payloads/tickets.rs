@@ -1,4 +1,4 @@
-//! Issues tickets and recognises the tickets of the current process.
+//! Issues request ids, and recognises those issued by the current run of the process.
 
 use blockraft_types::{BootNonce, Incarnation, RemoteRequestId};
 
@@ -24,8 +24,8 @@ impl RequestIdAllocator {
         RemoteRequestId { incarnation: self.incarnation, boot: self.boot, counter }
     }
 
-    /// The counter of a ticket issued by this process. Late responses to an earlier process must not match current
-    /// requests.
+    /// Returns the counter of `ticket` if this run of the process issued it. Late responses to an earlier run must not
+    /// match current requests.
     pub(crate) fn own(&self, ticket: RemoteRequestId) -> Option<u64> {
         (ticket.incarnation == self.incarnation && ticket.boot == self.boot).then_some(ticket.counter)
     }

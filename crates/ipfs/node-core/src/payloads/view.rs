@@ -11,7 +11,8 @@ pub(crate) struct ClusterView {
     term: Term,
     leader: Option<NodeId>,
     connected: BTreeSet<NodeId>,
-    /// A cache that `list_targets` rebuilds, since every step of every put reads this list.
+    /// The connected members to push payloads to, leader first. Cached, and rebuilt by `list_targets`, because every
+    /// step of every put reads this list.
     targets: Vec<NodeId>,
 }
 
@@ -80,7 +81,7 @@ impl ClusterView {
         self.targets = leader.into_iter().chain(others.filter(|node| Some(*node) != leader)).collect();
     }
 
-    /// Every member once, voter of any active configuration or learner.
+    /// Returns each member once: the voters of all active configurations, and the learners.
     pub(crate) fn members(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.membership.members().map(|(node, _)| node)
     }
@@ -90,8 +91,8 @@ impl ClusterView {
         self.membership.is_removed(node)
     }
 
-    /// Whether the nodes that `holds` picks include a majority of every active configuration. An empty configuration has no
-    /// majority.
+    /// Whether the nodes for which `holds` returns true include a majority of every active configuration. An empty
+    /// configuration has no majority.
     pub(crate) fn is_quorum(&self, holds: impl Fn(NodeId) -> bool) -> bool {
         let majority = |half: &BTreeMap<NodeId, _>| half.len() < 2 * half.keys().filter(|node| holds(**node)).count();
         majority(&self.membership.voters)

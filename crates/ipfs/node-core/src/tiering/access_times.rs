@@ -10,7 +10,8 @@ use std::collections::BTreeMap;
 use blockraft_blocks::Multihash;
 use blockraft_types::LogIndex;
 
-/// The last read of each block, in two generations of bounded size. Blocks with the same fingerprint share their reads.
+/// The last read of each block, in two generations of bounded size. Blocks are keyed by the first eight bytes of their
+/// digest, so blocks that collide share a record.
 #[derive(Debug, Default)]
 pub(crate) struct AccessTimes {
     young: BTreeMap<u64, AccessRecord>,
@@ -32,7 +33,8 @@ struct AccessRecord {
 pub(crate) struct EvictionRank {
     pub(crate) has_links: bool,
     is_popular: bool,
-    /// The log's position at the last put or read, and the number of that read.
+    /// When the block was last used: the log index at its last put or read, and that read's sequence number as a
+    /// tie-breaker.
     used: (LogIndex, u32),
 }
 
@@ -55,7 +57,8 @@ impl AccessTimes {
         self.recent(name).is_some()
     }
 
-    /// The rank of a block without links, whose last put is the entry `needed`.
+    /// Returns the eviction rank of a block, assuming that it has no links. `needed` is the index of the entry that
+    /// last put it.
     pub(crate) fn rank(&self, name: &Multihash, needed: LogIndex) -> EvictionRank {
         let read = self.recent(name);
         let put = (needed, 0);
@@ -76,7 +79,7 @@ fn fingerprint(name: &Multihash) -> u64 {
 
 const GENERATION_MAX: usize = 1 << 19;
 
-/// A read is remembered for this many evictions, each of which frees about an eighth of the local capacity.
+/// The number of eviction passes for which a read is remembered. Each pass frees about an eighth of the local capacity.
 const EVICTIONS_MAX: u16 = 64;
 
 #[cfg(test)]

@@ -6,10 +6,10 @@ use blockraft_types::NodeId;
 
 use crate::tiering::policy::{TieringPolicy, disk_bytes_for};
 
-/// Whether queued blocks take up much of the local capacity, and `leader` is uploading them.
+/// Whether the blocks queued for upload take more than 3/8 of the local capacity, and `leader` is uploading them.
 ///
-/// The object store aborts a request that makes no progress, and the leader reports that failure. So no upload counts
-/// as too slow here.
+/// Upload speed isn't checked: the object store aborts a request that makes no progress, and the leader then reports a
+/// failure.
 #[must_use]
 pub fn is_draining(policy: &TieringPolicy, tier: &BucketTier, leader: NodeId) -> bool {
     let queued = tier.queued.bytes.saturating_add(tier.queued.blocks.saturating_mul(disk_bytes_for(0)));
@@ -19,7 +19,7 @@ pub fn is_draining(policy: &TieringPolicy, tier: &BucketTier, leader: NodeId) ->
         && failure.is_none_or(|failure| SIDE_TASKS.iter().any(|task| failure.as_str().starts_with(task)))
 }
 
-/// The task that uploads the queued blocks.
+/// The name of the task that uploads the queued blocks.
 pub(crate) const PACKING: &str = "packing";
 
 /// The tasks whose failures stop neither uploads nor evictions.

@@ -5,8 +5,8 @@
 //! checkpoints that share it. Checkpoints and restore points continue however many blocks are lost, but restoring them
 //! then needs `--accept-data-loss`.
 //!
-//! A full checkpoint survives a bucket outage of an hour, but starts over after a failover. Restore points continue
-//! meanwhile if they have an earlier state to build on.
+//! A full checkpoint survives a bucket outage of an hour, but starts over after a failover. While a checkpoint uploads,
+//! restore points are still stored if they have an earlier state to build on.
 
 mod survey;
 
@@ -31,13 +31,14 @@ use crate::tiering::tiering_context::{IDLE, PauseBeats, TieringTaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct Checkpointer {
-    /// The newest checkpoint with its time. Clocks may differ, so the time at which this leader first saw the
-    /// checkpoint is used if it is earlier.
+    /// The log position and the creation time of the newest checkpoint. Clocks may differ, so the time at which this
+    /// leader first saw the checkpoint is used if it is earlier.
     newest: Option<(CommandPosition, u64)>,
     survey: CheckpointCheckResult,
-    /// Periodic checkpoints pause while none can be removed, or they would use up the catalog's limit.
+    /// Whether old checkpoints can't be removed right now. Periodic checkpoints then pause, because the catalog can
+    /// record only a limited number of checkpoints.
     is_removal_blocked: bool,
-    /// The consecutive checkpoints that each replaced a damaged one.
+    /// The number of consecutive checkpoints that each replaced a damaged one. Determines the backoff between them.
     repairs: u32,
     parents: ParentManifests,
     points: RestorePointTimer,
@@ -51,7 +52,7 @@ impl Checkpointer {
         }
         let removed = match self.survey.refresh(round, &mut self.parents.chunks).await {
             Ok(()) => self.remove_old(round).await?.end(),
-            // An old object whose reads keep failing must not stop new restore points.
+            // Defer the error and continue: an old object whose reads keep failing must not stop new restore points.
             Err(error @ TieringError::Bucket(_)) => {
                 self.survey = CheckpointCheckResult::default();
                 Err(error)
@@ -71,7 +72,8 @@ impl Checkpointer {
         let mut refusals = DeferredErrors::default();
         let is_old = |it: &&Checkpoint| is_dispensable(round, it) && !self.survey.keeps(round, it.begun);
         let old: Vec<_> = round.tier.checkpoints.iter().filter(is_old).collect();
-        // Other tasks report an alarm and a shared prefix. The backoff after an error here would delay restore points.
+        // During a catalog alarm, or if a second cluster uses the prefix, skip the removal without an error. Other
+        // tasks report both, and the backoff after an error would delay restore points.
         self.is_removal_blocked = round.host.rows().is_suspect()?;
         if old.is_empty() || self.is_removal_blocked {
             return Ok(refusals);
@@ -88,18 +90,21 @@ impl Checkpointer {
         Ok(refusals)
     }
 
-    /// Stores a checkpoint or a restore point, if one is due. `age` is the seconds since the newest checkpoint.
+    /// Stores a checkpoint or a restore point, if one is due. `age` is the number of seconds since the newest
+    /// checkpoint.
     async fn store(&mut self, round: &TieringTaskRound<'_>, age: u64) -> Result<PauseBeats, TieringError> {
         if round.tier.backfill != BackfillProgress::Done || round.tier.is_in_doubt {
             return Ok(IDLE);
         }
         self.repairs = if self.survey.damage.is_some() { self.repairs } else { 0 };
         if let Some(key) = &self.survey.damage {
-            // The successor of a replaced cluster may have removed the state.
+            // Before reporting damage, check that no other cluster has replaced this one: that cluster may have deleted
+            // the object.
             round.allow_saving().await?;
             let problem = format!("{key} is missing or damaged, so the newest saved state is being replaced");
             round.work.tiering_state.note(TASK, Some(problem));
-            // The request shows in every member's status until a checkpoint succeeds.
+            // Commit a checkpoint request unless one is pending. It shows in every member's status until a checkpoint
+            // succeeds.
             if round.tier.published().any(|it| round.tier.checkpoint_wanted <= it.begun) {
                 round.change(TieringChange::WantCheckpoint).await?;
             }
@@ -111,7 +116,8 @@ impl Checkpointer {
         if round.tier.history.is_some() {
             point::share(round, begun, self.parents.checkpoint.insert(backup)).await?;
         }
-        // If new checkpoints look damaged too, as with delayed listings, full dumps must not run back to back.
+        // Back off exponentially. If new checkpoints look damaged too, as when bucket listings lag, full catalog dumps
+        // must not run back to back.
         let pause = IDLE * ((1 << self.repairs) - 1);
         self.repairs = (self.repairs + 1).min(REPAIR_DOUBLINGS);
         Ok(pause)
@@ -147,7 +153,8 @@ impl Checkpointer {
         let CheckpointDraft { backup, through, .. } = draft;
 
         round.change(TieringChange::CompleteCheckpoint(begun, through)).await?;
-        // A complete checkpoint holds its packs until a newer one is published, so the leader doesn't give this one up.
+        // Keep retrying the manifest upload instead of abandoning the checkpoint: once complete, a checkpoint retains
+        // its packs until a newer one is published.
         while let Err(error) = prefix.put_checked(&manifest::key(&backup.id), backup.encode()).await {
             pause_after(round, &error).await?;
             prefix = round.prefix().await.unwrap_or(prefix);
@@ -188,11 +195,12 @@ impl Checkpointer {
         Ok(())
     }
 
-    /// Whether a checkpoint is due. `age` is the seconds since the newest checkpoint.
+    /// Whether a checkpoint is due. `age` is the number of seconds since the newest checkpoint.
     fn is_due(&self, round: &TieringTaskRound<'_>, age: u64) -> bool {
         let tier = &round.tier;
         let Some(newest) = tier.published().next_back() else {
-            // A checkpoint holds the log while it packs the queue, which may begin with all blocks of the cluster.
+            // Unless requested, the first checkpoint waits until the upload queue is short. A checkpoint delays log
+            // compaction while it packs the queue, which at first may contain all blocks of the cluster.
             let is_short = tier.queued.bytes <= FIRST_PACKS_MAX * round.policy.full_pack_bytes();
             return tier.checkpoint_wanted > CommandPosition::ZERO || is_short;
         };
@@ -229,7 +237,8 @@ async fn remove(
         let id = checkpoint_id(checkpoint);
         guard.delete(&manifest::key(&id)).await?;
         let number = |name: &str| name.strip_prefix(&id)?.strip_prefix('.')?.parse().ok();
-        // Later states may build on a checkpoint that was ever complete.
+        // If restore points are enabled, delete the chunks only of a checkpoint that was never completed. Later
+        // checkpoints and restore points may build on the chunks of a completed one.
         let (tier, _) = round.tier_now()?;
         let was_open =
             |other: &Checkpoint| other.begun == checkpoint.begun && other.through == CommandPosition(u64::MAX);
@@ -242,7 +251,7 @@ async fn remove(
     round.change(TieringChange::ForgetCheckpoint(checkpoint.begun)).await.map(drop)
 }
 
-/// Reports a failed request, and waits before the retry.
+/// Reports a failed bucket request, and waits before the retry.
 async fn pause_after(round: &TieringTaskRound<'_>, error: &TieringError) -> Result<(), TieringError> {
     if !round.work.tiering_state.note(TASK, Some(error.to_string())) {
         warn!(chore = TASK, %error, "bucket_chore_failed");
@@ -253,10 +262,11 @@ async fn pause_after(round: &TieringTaskRound<'_>, error: &TieringError) -> Resu
 
 pub(crate) const TASK: &str = "storing a checkpoint";
 
-/// How long a checkpoint keeps its view of the catalog in an outage; an hour by default.
+/// How many beats a checkpoint retries a chunk upload during a bucket outage before it gives up; an hour by default.
 const OUTAGE_BEATS: u32 = 36_000;
 
-/// The longest pause between repairs is about a minute by default.
+/// The maximum number of times that the pause between replacements of damaged checkpoints doubles. The longest pause is
+/// about a minute by default.
 const REPAIR_DOUBLINGS: u32 = 6;
 
 const FIRST_PACKS_MAX: u64 = 32;

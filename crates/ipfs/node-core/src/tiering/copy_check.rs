@@ -1,10 +1,10 @@
 //! During a move to another bucket, each member compares the copied prefix with its catalog, whose packs don't change
 //! meanwhile.
 //!
-//! An object that the copy lacks fails the move if the old bucket has it, and not if it is missing there too. If the
-//! old bucket is unreachable or has no marker, the move needs `--accept-data-loss`. Afterwards the leader lists the new
-//! prefix, marks missing packs as damaged, and writes a checkpoint. Missing packs can still be copied in later. A copy
-//! that another cluster has taken over is refused.
+//! The move fails if the copy lacks an object that the old bucket has. An object that is missing from both is
+//! tolerated. If the old bucket is unreachable or has no marker, the move needs `--accept-data-loss`. Afterwards the
+//! leader lists the new prefix, marks missing packs as damaged, and writes a checkpoint. Missing packs can still be
+//! copied in later. A copy that another cluster has taken over is refused.
 
 use blockraft_blocks::store::LIST_LIMIT_MAX;
 use blockraft_catalog::tiering::{BucketTier, CommandPosition, PackState};
@@ -17,7 +17,8 @@ use crate::tiering::prefix::{BucketPrefix, checkpoint_id, object_of};
 use crate::tiering::tiering_context::TieringTaskRound;
 
 impl BucketPrefix {
-    /// The id for a move that accepts data loss, made from a random number. The id tells the members of that choice.
+    /// Turns a random number into the id of a bucket move that accepts data loss, by setting its upper 32 bits. Members
+    /// recognize such a move by its id.
     ///
     /// A move accepts data loss exactly if this function leaves its id unchanged.
     #[must_use]
@@ -25,7 +26,8 @@ impl BucketPrefix {
         random | 0xffff_ffff_0000_0000
     }
 
-    /// Stores the destination of the move in `tier`, for a later restore to show. Without a move, removes that notice.
+    /// Writes a notice with the destination of `tier`'s bucket move to this prefix, so that a later restore can show
+    /// it. If there is no move, deletes the notice.
     ///
     /// # Errors
     /// A request failed, or the marker is missing.
@@ -40,7 +42,8 @@ impl BucketPrefix {
     }
 }
 
-/// Fails unless this member can use the prefix of `moved`, and finds each needed object there with its length.
+/// Fails unless this member can use the destination prefix `moved`, and finds each needed object there with the right
+/// length.
 ///
 /// A move that accepts data loss needs only the objects that can still be copied from the old prefix.
 pub(crate) async fn check(round: &TieringTaskRound<'_>, moved: &BucketTier) -> Result<(), TieringError> {
@@ -59,7 +62,7 @@ pub(crate) async fn check(round: &TieringTaskRound<'_>, moved: &BucketTier) -> R
         opened => opened?,
     };
     copy.probe(round.member.node(), round.host.random()).await?;
-    // The member's credentials may work only for the new server.
+    // Tolerate an unreachable old prefix: the member's credentials may work only for the new server.
     let old = match round.prefix().await {
         Ok(old) => old.check_marker().await.is_ok().then_some(old),
         Err(_) => None,
@@ -77,7 +80,8 @@ pub(crate) async fn check(round: &TieringTaskRound<'_>, moved: &BucketTier) -> R
         Err(TieringError::NotCopied { key }) if accepts_loss => {
             Err(TieringError::Local(format!("the copy lacks {key}, which the old bucket still has: copy it first")))
         }
-        // A failing bucket may still serve its marker.
+        // The old bucket may serve its marker and still fail other requests. If data loss is accepted, only the copy
+        // has to be reachable.
         Err(TieringError::Bucket(_)) if accepts_loss => prefixes.copy.check_marker().await,
         checked => checked,
     }
@@ -134,7 +138,8 @@ impl ComparedPrefixes {
                 }
             }
         }
-        // The catalog doesn't list every restore point, so only the old prefix can show that one is missing.
+        // The catalog doesn't list every restore point, so compare with the old prefix to find those that weren't
+        // copied.
         let Some(old) = &self.old else { return Ok(()) };
         let end = manifest::id(tier.history.map_or(0, |history| history.newest.time).saturating_add(1), 0);
         for prefix in [POINTS, CATALOGS] {
@@ -149,8 +154,8 @@ impl ComparedPrefixes {
         Ok(())
     }
 
-    /// Accepts that the copy lacks an object only if the old prefix is seen to lack it too, or has it with fewer than
-    /// `length` bytes.
+    /// Handles an object that the copy lacks. Fails unless the old prefix is reachable and lacks the object too, or has
+    /// it with fewer than `length` bytes.
     async fn excuse(&self, key: &str, length: u64) -> Result<(), TieringError> {
         match &self.old {
             Some(old) if old.read(key, length.saturating_sub(1)..length).await?.is_none() => old.check_marker().await,

@@ -15,9 +15,9 @@ use crate::tiering::host::CheckpointPart;
 use crate::tiering::tiering_context::TieringTaskRound;
 
 pub(crate) struct CheckpointDraft {
-    /// The manifest, with the chunks so far.
+    /// The manifest, which lists the catalog chunks produced so far.
     pub(crate) backup: BackupManifest,
-    /// No later pack holds a block of the state.
+    /// An upper limit for the ids of the packs that contain this checkpoint's blocks.
     pub(crate) through: CommandPosition,
     parts: BoxStream<'static, Result<CheckpointPart, ReadRowError>>,
     pages: Vec<u8>,
@@ -25,8 +25,9 @@ pub(crate) struct CheckpointDraft {
 }
 
 impl CheckpointDraft {
-    /// Takes the state for the checkpoint or point that was just begun with `time`, and packs the queued blocks. The
-    /// catalog is an increment over `parent`, or a full dump if there is no parent. The caller holds `queue_lock`.
+    /// Opens a catalog view for the checkpoint or restore point that was just begun with `time`, and packs the queued
+    /// blocks. The catalog is an increment over `parent`, or a full dump if there is no parent. The caller holds
+    /// `queue_lock`.
     pub(crate) async fn take(
         round: &TieringTaskRound<'_>,
         time: u64,
@@ -51,8 +52,8 @@ impl CheckpointDraft {
         };
         through = through.max(pack_all(round, &open.take(), &mut lost).await?);
         drop(hold);
-        // If another leader is active, a checkpoint with an earlier time could get a later state, or the parent could
-        // have been removed.
+        // Give up if another leader has begun a checkpoint or restore point meanwhile, or has expired the parent.
+        // Otherwise an earlier timestamp could get a later catalog state, or the increment could lack its parent.
         let (tier, _) = round.tier_now()?;
         let is_parent_gone = parent.zip(tier.history).is_some_and(|(it, history)| it.base() < history.oldest.base);
         if tier.history.is_some() && tier.checkpoint_time != time || is_parent_gone {
@@ -74,7 +75,8 @@ impl CheckpointDraft {
         Ok(Self { backup, through, parts, pages, chunk_bytes_max })
     }
 
-    /// The key and the bytes of the next chunk, which the caller has to store.
+    /// Returns the key and the bytes of the next catalog chunk, which the caller has to upload; `None` after the last
+    /// chunk.
     pub(crate) async fn next_chunk(
         &mut self,
         round: &TieringTaskRound<'_>,
@@ -98,7 +100,8 @@ impl CheckpointDraft {
     }
 }
 
-/// Packs blocks of the checkpoint, also those that were deleted since. Returns the pack, and counts the `lost` blocks.
+/// Uploads `blocks` as one pack, including those deleted since the checkpoint began. Returns the pack's id, and adds
+/// the number of blocks that no member has to `lost`.
 async fn pack_all(
     round: &TieringTaskRound<'_>,
     blocks: &[TieredBlock],
@@ -107,7 +110,8 @@ async fn pack_all(
     let (pack, lacking) = round.pack(blocks).await?;
     for group in lacking.chunks(ASKED_MAX) {
         for block in group {
-            // The hold on the log has ended, and the next checkpoint lacks the block.
+            // Start over if a block without a copy has been deleted: the log is no longer retained, so its copy may
+            // have been reclaimed. The next checkpoint won't include it.
             round.host.rows().visible(&block.name)?.value.ok_or(TieringError::Outdated)?;
         }
         let are_lost = join_all(group.iter().map(|block| round.member.is_lost(block.name, block.length))).await;
@@ -121,5 +125,5 @@ async fn pack_all(
 
 const CHUNK_BYTES_MAX: usize = 8 << 20;
 
-/// A restore holds a chunk of each increment in memory.
+/// The maximum size of an increment's chunk. It is small because a restore keeps one chunk of each increment in memory.
 const INCREMENT_CHUNK_BYTES_MAX: usize = 1 << 20;

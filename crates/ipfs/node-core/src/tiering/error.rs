@@ -12,7 +12,7 @@ pub enum TieringError {
     /// A request to the bucket failed.
     #[error(transparent)]
     Bucket(#[from] ObjectError),
-    /// The bucket responds, but isn't the cluster's.
+    /// The bucket responds, but lacks the marker object that identifies the cluster's prefix.
     #[error(
         "the bucket lacks {key}: check that all members reach the same server, or have the directory mounted. If only \
          this object was deleted, `blockraft bucket attach` replaces it"
@@ -21,22 +21,22 @@ pub enum TieringError {
         /// The key of the marker.
         key: String,
     },
-    /// A pack is missing or wrong.
+    /// A pack is missing from the bucket, or corrupt.
     #[error("{key} is missing or damaged in the bucket: restore the object, or put its blocks again")]
     Damaged {
         /// The key of the pack.
         key: String,
     },
-    /// A new object was read back with other bytes.
+    /// Reading back a newly written object returned different bytes.
     #[error("{key} differs from what was just written: check the disks of the bucket's server")]
     NotStored {
         /// The key of the object.
         key: String,
     },
-    /// Neither a member nor the bucket has a good copy.
+    /// Neither a member nor the bucket has an intact copy of a block.
     #[error("block {} has no good copy: put it again, or delete it", Cid::v1(Codec::RAW, *name))]
     NoCopy {
-        /// The block.
+        /// The block's multihash.
         name: Multihash,
     },
     /// A block doesn't fit on the disk, or within the limit on local bytes.
@@ -60,27 +60,27 @@ pub enum TieringError {
         /// The key of the other cluster's marker.
         key: String,
     },
-    /// A takeover has noticed a running cluster, or another takeover.
+    /// A takeover of a prefix was aborted, because a running cluster or another takeover uses the prefix.
     #[error("a running cluster or another takeover uses {prefix}: stop all its members, or restore without a takeover")]
     InUse {
         /// The name of the prefix.
         prefix: String,
     },
-    /// The copy for a move is incomplete or outdated.
+    /// The copy of the prefix in the destination of a bucket move is incomplete or outdated.
     #[error("the copy lacks {key}, or that object is incomplete")]
     NotCopied {
-        /// The first such object.
+        /// The key of the first missing or incomplete object.
         key: String,
     },
-    /// The prefix has a state that this cluster's log doesn't know: the members were started from old copies of their
-    /// disks.
+    /// The prefix has a checkpoint or restore point that is newer than any in this cluster's log: the members were
+    /// started from old copies of their disks.
     #[error(
         "the bucket has a newer state than this cluster: stop it, keep its disks, and run \
          `blockraft backup restore --take-over`. To lose those writes instead, delete {id} and later in manifests/ and \
          points/"
     )]
     NewerHistory {
-        /// The id of the first such checkpoint or restore point.
+        /// The id of the first checkpoint or restore point that is newer than the cluster's state.
         id: String,
     },
     /// A second cluster uses the prefix too, and neither has replaced the other.
@@ -89,16 +89,16 @@ pub enum TieringError {
          permanently. Only to give up the other and its writes, delete {key}"
     )]
     Shared {
-        /// The other cluster's marker, or the patterns of its saved states.
+        /// The key of the other cluster's marker, or the key patterns of its checkpoints and restore points.
         key: String,
     },
-    /// The cluster of a forced recovery has adopted the prefix.
+    /// Another cluster, created from this one by a forced recovery, has claimed the prefix with `bucket adopt`.
     #[error(
         "the bucket has a newer state than this cluster, from a forced recovery. To keep this cluster, stop the other \
          permanently, delete {keys}, then run `blockraft scrub`"
     )]
     Adopted {
-        /// The other cluster's adoption notice, and the patterns of its saved states.
+        /// The key of the other cluster's adoption notice, and the key patterns of its checkpoints and restore points.
         keys: String,
     },
 }
@@ -130,7 +130,7 @@ impl DeferredErrors {
         }
     }
 
-    /// Fails with the first refusal.
+    /// Returns the first deferred error, if there is one.
     pub(crate) fn end(self) -> Result<(), TieringError> {
         self.first.map_or(Ok(()), Err)
     }

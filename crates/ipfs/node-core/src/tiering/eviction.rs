@@ -1,7 +1,7 @@
-//! Each member deletes copies of packed blocks by their [`EvictionRank`], once the copies take 5/8 of the local
-//! capacity, down to half.
+//! Evicts local copies of packed blocks. Once its copies take 5/8 of the local capacity, a member deletes them in
+//! [`EvictionRank`] order until they take half.
 //!
-//! A first walk through the store measures the bytes by rank, and a second walk evicts. So the task keeps no list of
+//! A first walk through the store sums the bytes of each rank, and a second walk evicts. So the task keeps no list of
 //! blocks, and also finds copies that a repair has brought back.
 //!
 //! A block can be evicted only after its pack was read back and recorded in the log, and not if the bucket reports the
@@ -29,15 +29,15 @@ use crate::tiering::tiering_context::{IDLE, PauseBeats, TieringTaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct Evictor {
-    /// When the last walks through the store ended, and how long to pause after them. The pause is longer if nothing
+    /// When the last scan of the block store ended, and how long to pause after it. The pause is longer if nothing
     /// could be evicted.
     rest: Option<(Duration, Duration)>,
     /// The number of blocks in packs at the last check.
     packed: u64,
 }
 
-/// The bytes of evictable copies by rank, with the last entry that needs one of them. Neighbouring ranks share a sum once
-/// there are many.
+/// For each eviction rank, the total size of its evictable copies and the last log entry that needs one of them.
+/// Neighbouring ranks are merged once there are too many.
 #[derive(Debug, Default)]
 struct EvictableBytes(BTreeMap<EvictionRank, (u64, LogIndex)>);
 
@@ -45,8 +45,8 @@ struct EvictableBytes(BTreeMap<EvictionRank, (u64, LogIndex)>);
 #[derive(Debug, Default)]
 struct PackPresence {
     is_there: BTreeMap<CommandPosition, bool>,
-    /// Whether a request to the bucket has failed. The catalog is trusted from then on, because puts need the space
-    /// most during an outage.
+    /// Whether a request to the bucket has failed. From then on, the packs in the catalog are assumed to exist, because
+    /// puts need free space most during an outage.
     has_failed: bool,
 }
 
@@ -91,13 +91,13 @@ impl Evictor {
     }
 }
 
-/// The time after which the store is measured again even if nothing calls for it.
+/// The interval at which the size of the block store is measured again while no eviction is needed.
 fn recount(round: &TieringTaskRound<'_>, rest: Duration) -> Duration {
     (round.policy.beat * RECOUNT_BEATS).max(100 * rest)
 }
 
-/// The bytes of all copies, and the ranks of the evictable ones that no entry after `through` needs. Corrects the byte
-/// count in the `TieringState`.
+/// Scans the block store. Returns the total size of all copies, and the sizes by rank of the evictable ones that no log
+/// entry after `through` needs. Corrects the byte count in the `TieringState`.
 async fn measure(round: &TieringTaskRound<'_>, through: LogIndex) -> Result<(u64, EvictableBytes), TieringError> {
     let counted = round.work.tiering_state.local_bytes();
     let mut bytes = 0;
@@ -164,7 +164,8 @@ async fn evict(round: &TieringTaskRound<'_>, last: EvictionRank, through: LogInd
     }
 }
 
-/// The evictable copies that no entry after `through` needs, each with the entry that needs it.
+/// Selects the evictable copies that no log entry after `through` needs. Returns each with the last entry that needs
+/// it, and its eviction rank.
 async fn ranked(
     round: &TieringTaskRound<'_>,
     copies: Vec<ListedBlock>,
@@ -184,7 +185,7 @@ async fn ranked(
     ranking.await
 }
 
-/// Whether a pin has found links in the block.
+/// Whether the catalog has recorded links from the block to other blocks, which it does when the block is pinned.
 fn has_links(rows: &TieringCatalog, multihash: Multihash) -> Result<bool, ReadRowError> {
     for codec in rows.block_refs(&multihash)?.value.into_iter().flat_map(|block_refs| block_refs.linked) {
         if rows.links(&DagNodeId { multihash, codec })?.value.is_some_and(|links| !links.as_slice().is_empty()) {
@@ -265,8 +266,8 @@ impl EvictableBytes {
         }
     }
 
-    /// The first rank through which the copies have `wanted` bytes, or the last rank; and the last entry that needs one of
-    /// those copies. `None` without copies.
+    /// Finds the lowest rank up to which the copies total `wanted` bytes, or else the highest rank. Returns that rank
+    /// and the last log entry that needs one of those copies; `None` if there are no copies.
     fn covering(&self, wanted: u64) -> Option<(EvictionRank, LogIndex)> {
         let mut sum = 0;
         let mut through = LogIndex::ZERO;
@@ -290,7 +291,8 @@ const RESPONSES_MAX: usize = 1 << 20;
 /// A bucket that doesn't respond within this many beats counts as failed.
 const RESPONSE_BEATS: u32 = 30;
 
-/// How long an eviction waits for a log compaction. A snapshot for another member may retain the log for longer.
+/// The maximum number of beats that an eviction waits for a log compaction. A snapshot for another member may retain
+/// the log for longer.
 const COMPACTION_BEATS: u32 = 30;
 
 #[cfg(test)]

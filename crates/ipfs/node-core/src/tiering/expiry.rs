@@ -17,9 +17,11 @@ use crate::tiering::tiering_context::{IDLE, PauseBeats, TieringTaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct RestorePointExpirer {
-    /// The newest point at the last listing, and the id of the first point that was within the period.
+    /// The log position of the newest restore point at the last listing, and the id of the first listed point within
+    /// the retention period. Used to skip needless listings.
     listed: Option<(CommandPosition, Option<String>)>,
-    /// The oldest base and the checkpoints at the last removal of chunks.
+    /// The timestamp of the oldest restore point's full dump, and the recorded checkpoints, when unused chunks were
+    /// last removed. The removal runs again only if they change.
     cleared: Option<(u64, Vec<CommandPosition>)>,
     clock: Option<RetentionClock>,
 }
@@ -30,7 +32,8 @@ impl RestorePointExpirer {
         let period = round.policy.restore_period.unwrap_or(round.policy.removal_delay).as_secs();
         let clock = self.clock.get_or_insert(RetentionClock::new(history.newest.time));
         let now = clock.advance(round.host.seconds(), period);
-        // The times of points may be ahead of the clock.
+        // With no retention period, expire regardless of timestamps, because those of restore points may be ahead of
+        // the clock.
         let since = if period == 0 { u64::MAX } else { now.saturating_sub(period) };
         let start = manifest::id(since.min(history.newest.time), round.tier.epoch.0);
         let is_settled = |(newest, next): &(CommandPosition, Option<String>)| {
@@ -74,14 +77,15 @@ pub(crate) async fn expire(round: &TieringTaskRound<'_>, since: u64) -> Result<O
     refusals.end().map(|()| next)
 }
 
-/// The keys of this epoch's chunks that are older than the base of all points, and aren't a layer of a checkpoint.
+/// Lists the keys of this epoch's unused catalog chunks: those that are older than the full dump of the oldest restore
+/// point, and that no checkpoint builds on.
 pub(crate) async fn unused_chunks(tier: &BucketTier, prefix: &BucketPrefix) -> Result<Vec<String>, TieringError> {
     let Some(history) = tier.history else { return Ok(Vec::new()) };
     let base = manifest::id(history.oldest.base, tier.epoch.0);
     let old = |name: &str| Some((own_id(tier, name).filter(|id| *id < base)?, format!("{CATALOGS}/{name}")));
     let mut chunks = prefix.list(CATALOGS, old).await?;
     let manifests = prefix.list(MANIFESTS, manifest::parse_id).await?;
-    // A manifest without a record waits for the removal delay, and keeps its chunks until then.
+    // Also keep the chunks of manifests that the catalog doesn't record: such a manifest stays for the removal delay.
     let mut kept: BTreeSet<String> = manifests.keys().filter_map(|name| own_id(tier, name)).collect();
     for checkpoint in tier.checkpoints.iter().filter(|it| it.epoch == tier.epoch) {
         match checkpoint.state {
@@ -95,13 +99,14 @@ pub(crate) async fn unused_chunks(tier: &BucketTier, prefix: &BucketPrefix) -> R
         }
         let backup = read_manifest(prefix, MANIFESTS, &own, manifests.get(&own).copied().unwrap_or(0)).await?;
         let layers: Option<BTreeSet<String>> = backup.map(|it| it.layers().into_iter().map(|it| it.id).collect());
-        // Without the manifest, any earlier chunk may be a layer.
+        // If the manifest is missing or damaged, keep all chunks up to its id, since the checkpoint may build on any of
+        // them.
         chunks.retain(|(id, _), _| layers.as_ref().map_or(own < *id, |layers| !layers.contains(id)));
     }
     Ok(chunks.into_keys().map(|(_, key)| key).collect())
 }
 
-/// The id in the name of a manifest or a chunk of the present epoch.
+/// Extracts the id from the object name of a manifest or a chunk; `None` unless it belongs to the current epoch.
 fn own_id(tier: &BucketTier, name: &str) -> Option<String> {
     manifest::parse_id(name.split('.').next()?).filter(|id| id.ends_with(&format!("-{:08x}", tier.epoch.0)))
 }

@@ -15,8 +15,8 @@ use crate::tiering::tiering_context::{IDLE, PauseBeats, TieringTaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct BlockFetcher {
-    /// The detach command, and the last pack up to which all blocks have been fetched back for it. A failed round
-    /// resumes from there.
+    /// The log position of the detach command, and the last pack up to which all blocks have been fetched back since. A
+    /// failed attempt resumes from there.
     done: (CommandPosition, CommandPosition),
 }
 
@@ -29,7 +29,8 @@ impl BlockFetcher {
         if !round.policy.has_space_for(&round.host.rows().state()) {
             return Err(TieringError::NoSpace);
         }
-        // Otherwise a power cut could take the catalog back to a state that allows evictions.
+        // Wait until the log is compacted past the detach command. Otherwise a power cut could take the catalog back to
+        // a state that allows evictions.
         if round.member.want_compaction(since.index()).await? < since.index() {
             return Ok(1);
         }
@@ -56,7 +57,8 @@ impl BlockFetcher {
     }
 }
 
-/// Returns a block without a good copy, if there is one. A member with all blocks doesn't need the bucket.
+/// Stores a local copy of each block of the pack `id` that lacks one. Returns a block of which no intact copy was
+/// found, if any. Opens `prefix` only if a block has to be fetched.
 pub(crate) async fn fetch_pack(
     round: &TieringTaskRound<'_>,
     prefix: &mut Option<BucketPrefix>,
@@ -70,7 +72,7 @@ pub(crate) async fn fetch_pack(
         after = Some(*last);
         let mut missing: Vec<TieredBlock> = Vec::new();
         for span in spans(&page) {
-            // Hashed, since the pack won't be there to repair a copy.
+            // Verify the hashes of existing copies too, since after a detach the pack won't be there to repair them.
             let copies = round.member.copies(&span.iter().map(|block| block.name).collect::<Vec<_>>()).await?;
             missing.extend(span.iter().zip(copies).filter(|(_, copy)| copy.is_none()).map(|(block, _)| block));
         }

@@ -5,8 +5,9 @@
 //! catalog.
 //!
 //! - `forks/ID-EPOCH` is written by a takeover or forced recovery whose new epoch continues the state `ID`. It lets
-//!   `bucket adopt` refuse to discard later states unasked.
-//! - `adoptions/EPOCH` is written after `bucket adopt`, for the delete guard of members that return.
+//!   `bucket adopt` refuse to discard later states without the operator's consent.
+//! - `adoptions/EPOCH` is written after `bucket adopt`, so that returning members of the old cluster see that they were
+//!   replaced.
 //!
 //! A restore skips the states that an epoch saved after the fork of an adopted history. A fork alone discards nothing,
 //! because the recovery may be a rehearsal. An adoption counts only while its epoch has a saved state.
@@ -24,7 +25,8 @@ use crate::tiering::error::TieringError;
 use crate::tiering::prefix::{BucketPrefix, epoch_of};
 
 impl BucketPrefix {
-    /// The id of the newest state that an adoption would remove, and whose last writes this cluster never had.
+    /// Finds the id of the newest checkpoint or restore point that `bucket adopt` would remove, and whose last writes
+    /// this cluster never had.
     ///
     /// A state counts if its catalog is complete: even without some packs, a restore can save the other blocks.
     ///
@@ -52,12 +54,12 @@ impl BucketPrefix {
         Ok(None)
     }
 
-    /// Records that `epoch` continues the state `id`.
+    /// Writes a fork notice, which records that `epoch` continues from the checkpoint or restore point `id`.
     pub(crate) async fn note_fork(&self, id: &str, epoch: ClusterHistoryEpoch) -> Result<(), TieringError> {
         self.put(&fork_key(id, epoch.0), Bytes::from_static(NOTICE)).await
     }
 
-    /// Records a forced recovery or an adoption that `tier` has applied.
+    /// Writes the fork notice of a forced recovery, or the adoption notice, if `tier` shows that one has happened.
     pub(crate) async fn update_notices(&self, tier: &BucketTier) -> Result<(), TieringError> {
         if let Some(id) = recovered_state(tier).filter(|_| tier.is_in_doubt) {
             self.note_fork(&id, tier.epoch).await?;
@@ -72,8 +74,8 @@ impl BucketPrefix {
         Ok(self.read(&adoption_key(epoch.0), 0..1).await?.is_some())
     }
 
-    /// The state that the current epoch continues, then the one that its predecessor continued, and so on back to the
-    /// last adoption.
+    /// Returns the ids of the saved states at which the history forked: the one that the current epoch continues from,
+    /// then the one that its predecessor continued from, and so on back to the last adoption.
     async fn forks(&self, tier: &BucketTier) -> Result<Vec<String>, TieringError> {
         let mut notices = origins(self.list(FORKS, parse_fork).await?.into_keys());
         let mut forks = Vec::from_iter(notices.remove(&tier.epoch.0).or_else(|| recovered_state(tier)));
@@ -87,7 +89,8 @@ impl BucketPrefix {
     }
 }
 
-/// The last state that was begun before a forced recovery, as long as the new epoch has begun none.
+/// The id of the last checkpoint or restore point that was begun before a forced recovery. Valid only until the new
+/// epoch begins one.
 fn recovered_state(tier: &BucketTier) -> Option<String> {
     Some(manifest::id(tier.checkpoint_time, tier.former.last()?.0))
 }

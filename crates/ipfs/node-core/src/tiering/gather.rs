@@ -16,14 +16,14 @@ pub(crate) struct PackBatcher {
     amount: BlockTotals,
 }
 
-/// A pack before the upload, and the blocks that had no good copy.
+/// A pack that is ready for upload, and the blocks that were left out because no intact copy was found.
 pub(crate) struct PackAwaitingUpload {
     pub(crate) reserved: Option<ReservedPack>,
     pub(crate) lacking: Vec<TieredBlock>,
 }
 
 impl PackBatcher {
-    /// Adds a block. Returns the earlier blocks once a pack is full.
+    /// Adds a block. If the current pack is full, returns that pack's blocks, and starts the next pack with `block`.
     pub(crate) fn push(&mut self, round: &TieringTaskRound<'_>, block: TieredBlock) -> Option<Vec<TieredBlock>> {
         let full = PackUploader::is_full(&round.policy, self.amount, block.length).then(|| self.take());
         self.blocks.push(block);
@@ -42,7 +42,8 @@ impl PackBatcher {
 }
 
 impl TieringTaskRound<'_> {
-    /// Packs the blocks with a good copy. Returns the pack, and the blocks without a copy.
+    /// Uploads one pack with those of `blocks` that have an intact copy. Returns the pack's id, and the blocks that
+    /// were left out.
     pub(crate) async fn pack(
         &self,
         blocks: &[TieredBlock],
@@ -53,7 +54,7 @@ impl TieringTaskRound<'_> {
         Ok((Some(reserved.upload(self.host, &self.tier, &prefix).await?), lacking))
     }
 
-    /// Fills and reserves a pack.
+    /// Builds a pack from `blocks` in memory, and reserves its record in the catalog.
     pub(crate) async fn gather(
         &self,
         prefix: &BucketPrefix,
@@ -70,8 +71,8 @@ impl TieringTaskRound<'_> {
         Ok(PackAwaitingUpload { reserved, lacking })
     }
 
-    /// A good copy of each block of a [span](spans); `None` without a copy. `has_lost` says whether a block of an
-    /// earlier span had no copy.
+    /// Gets an intact copy of each block of a [span](spans) from the local store, the bucket or a peer; `None` for a
+    /// block without one. `has_lost` says whether a block of an earlier span had no copy.
     pub(crate) async fn collect(
         &self,
         prefix: &BucketPrefix,
@@ -108,7 +109,8 @@ impl TieringTaskRound<'_> {
         Ok(copies)
     }
 
-    /// Reads blocks of a span from the pack, with one request. Queued blocks and blocks of a forgotten pack are missing.
+    /// Reads adjacent blocks from their pack with one request. Returns `None` for blocks that are damaged, not packed
+    /// yet, or in a pack that the catalog no longer has.
     pub(crate) async fn read_packed(
         &self,
         prefix: &BucketPrefix,
@@ -125,7 +127,7 @@ impl TieringTaskRound<'_> {
         Ok(blocks)
     }
 
-    /// Reads and hashes blocks of one object, at the given offsets.
+    /// Reads the blocks of `span` from their offsets in the object `key`, and verifies their hashes.
     pub(crate) async fn read_ranges(
         &self,
         prefix: &BucketPrefix,
@@ -145,7 +147,7 @@ impl TieringTaskRound<'_> {
     }
 }
 
-/// Divides blocks into runs that one request can read.
+/// Divides blocks into *spans*: runs of blocks that one request can read.
 pub(crate) fn spans(mut blocks: &[TieredBlock]) -> impl Iterator<Item = &[TieredBlock]> {
     core::iter::from_fn(move || {
         let first = blocks.first()?;

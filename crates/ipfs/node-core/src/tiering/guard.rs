@@ -1,7 +1,7 @@
-//! The proof that a cluster may delete objects in its prefix.
+//! Checks that a cluster still owns its bucket prefix, and so may delete objects there.
 //!
-//! The catalog can't provide that proof: it may come from an old disk, and it knows nothing of takeovers and forced
-//! recoveries that happened without it. So the prefix is searched for the markers and saved states of other histories.
+//! The catalog can't prove that: it may come from an old disk, and it knows nothing of takeovers and forced recoveries
+//! that happened without it. So the prefix is searched for the markers and saved states of other histories.
 //!
 //! Each member checks at startup, every ten minutes, and when a member reports a new failure. The check also precedes
 //! every checkpoint and restore point, since a new state would hide the evidence of a newer history.
@@ -44,7 +44,8 @@ pub(crate) struct DeleteGuard<'a> {
 }
 
 impl DeleteGuard<'_> {
-    /// Renews the proof if it has expired. The marker is read every time, because a takeover doesn't wait for that.
+    /// Deletes an object, after repeating the ownership check if its result has expired. The marker is read before
+    /// every delete, because a takeover doesn't wait for that expiry.
     pub(crate) async fn delete(&self, key: &str) -> Result<(), TieringError> {
         self.round.allow_deletes().await?;
         self.prefix.check_marker().await?;
@@ -58,7 +59,8 @@ impl TieringTaskRound<'_> {
         Ok(DeleteGuard { round: self, prefix: self.prefix().await? })
     }
 
-    /// Fails if the cluster was replaced. A state that it saved would look newer than those of its successor.
+    /// Fails if another cluster has replaced this one. A checkpoint or restore point that this cluster saved then would
+    /// look newer than those of its successor.
     pub(crate) async fn allow_saving(&self) -> Result<(), TieringError> {
         match self.ownership(PROOF_BEATS).await? {
             PrefixOwnership::Sole | PrefixOwnership::Shared(_) => Ok(()),
@@ -66,7 +68,7 @@ impl TieringTaskRound<'_> {
         }
     }
 
-    /// Checks the prefix, however recent the member's last result is.
+    /// Checks who owns the prefix, ignoring any cached result.
     pub(crate) async fn check_prefix(&self) -> Result<(), TieringError> {
         self.ownership(0).await.map(drop)
     }
@@ -76,14 +78,15 @@ impl TieringTaskRound<'_> {
         self.ownership(PROOF_BEATS).await?.require_sole()
     }
 
-    /// The result of a check that ended at most `age_max` beats ago.
+    /// Checks who owns the prefix, or returns the cached result if it is at most `age_max` beats old.
     async fn ownership(&self, age_max: u32) -> Result<PrefixOwnership, TieringError> {
         let _turn = self.work.check_lock.lock().await;
         let known = &self.work.tiering_state.ownership;
         if let Some((time, ownership)) = known.get(self.tier.id) {
             let age_max = match ownership {
                 PrefixOwnership::Sole => age_max,
-                // This check ends at the missing marker, so it is cheap.
+                // Don't cache this result: after a takeover the check stops at the missing marker, so it is cheap to
+                // repeat.
                 PrefixOwnership::Replaced(TieringError::TakenOver { .. }) => 0,
                 PrefixOwnership::Shared(_) | PrefixOwnership::Replaced(_) => age_max.min(PROOF_BEATS),
             };
@@ -95,15 +98,16 @@ impl TieringTaskRound<'_> {
             Err(error @ TieringError::TakenOver { .. }) => PrefixOwnership::Replaced(error),
             checked => checked?,
         };
-        // A round from before a move must not overwrite the result for the new prefix.
+        // Fail if the bucket has moved meanwhile, so that this result doesn't overwrite the one for the new prefix.
         self.tier_now()?;
         known.set(self.tier.id, self.host.now(), ownership.clone());
         Ok(ownership)
     }
 }
 
-/// Every member checks the prefix for itself: at startup, when the members' failures have changed, when its result differs
-/// from the cluster's [`ReplacementMarker`], and otherwise rarely. It then updates that record.
+/// The task with which every member checks who owns the prefix, and then updates the cluster's [`ReplacementMarker`].
+/// It checks at startup, when the members' reported failures change, when its result differs from that record, and
+/// otherwise every ten minutes by default.
 #[derive(Debug, Default)]
 pub(crate) struct PrefixOwnershipWatcher {
     /// The failures that the members had reported at the time of the last check.
@@ -117,24 +121,27 @@ impl PrefixOwnershipWatcher {
         let tier = &round.tier;
         let known = &round.work.tiering_state.ownership;
         let failures: Vec<Label> = tier.reports.iter().filter_map(|report| report.trouble.clone()).collect();
-        // The record is read first: only a check that began later may clear it.
+        // Read the replacement record before checking the prefix: only a check that began after this read may clear it.
         let record = ReplacementMarker::read(round.host.rows())?.value;
         let is_recorded = record.applies_to(tier);
         let found_replaced = || known.found_replaced_in() == Some(tier.id);
         let is_settled = failures == self.failures && is_recorded == found_replaced();
         let ownership = round.ownership(if is_settled { WATCH_BEATS } else { 0 }).await;
         if ownership.is_err() && self.saw_record && !is_recorded {
-            // Another member's check has cleared the record, and is newer than this member's result.
+            // Another member has cleared the replacement record, so its check is newer. Drop this member's cached
+            // result.
             known.forget_result();
         }
         self.saw_record = is_recorded;
-        // The check has found an unknown state, and needs a leader to find out which cluster saved it.
+        // Retry soon. The check may have found an unknown checkpoint or restore point, and needs a leader to find out
+        // which cluster saved it.
         if matches!(ownership, Err(TieringError::Cluster(_) | TieringError::Outdated)) {
             return Ok(1);
         }
         let updated = match (is_recorded, found_replaced()) {
             (false, true) => {
-                // The member refuses writes already, and the commit may have to wait for a quorum.
+                // End the startup wait before the commit, which may have to wait for a quorum. This member already
+                // refuses writes.
                 known.end_startup();
                 round.member.change_reference(record.set(tier)).await
             }
@@ -155,8 +162,8 @@ async fn check(round: &TieringTaskRound<'_>) -> Result<PrefixOwnership, TieringE
     let list = async |name| Ok(prefix.list(name, manifest::parse_id).await?);
     let ((), rival, checkpoints, points) =
         try_join4(prefix.check_marker(), prefix.rival(), list(MANIFESTS), list(POINTS)).await?;
-    // A state is recorded in the log before it is uploaded. So a catalog that has caught up after the listing knows
-    // every listed state of its own history.
+    // A checkpoint or restore point is recorded in the log before it is uploaded. So if the listing has an unknown one,
+    // catch up: if it is still unknown then, another history saved it.
     let ids = || checkpoints.keys().chain(points.keys());
     let (mut tier, _) = round.tier_now()?;
     if newer_state(&tier, ids()).is_some() || checkpoints.keys().any(|id| unknown_epoch(&tier, id).is_some()) {
@@ -172,7 +179,8 @@ async fn check(round: &TieringTaskRound<'_>) -> Result<PrefixOwnership, TieringE
     })
 }
 
-/// The first state of the current epoch that is later than all that the catalog has begun.
+/// Finds the first of `ids` that belongs to the current epoch, but is later than every checkpoint and restore point
+/// that the catalog knows of.
 fn newer_state<'a>(tier: &BucketTier, ids: impl Iterator<Item = &'a String>) -> Option<&'a String> {
     let last_begun = manifest::id(tier.checkpoint_time, tier.epoch.0);
     ids.filter(|id| epoch_of(id) == Some(tier.epoch)).filter(|id| last_begun < **id).min()
@@ -209,8 +217,9 @@ async fn recovered_elsewhere(
     Ok(ownership)
 }
 
-/// How long a check counts as proof; half a minute by default.
+/// For how many beats the result of an ownership check stays valid; half a minute by default.
 const PROOF_BEATS: u32 = 300;
 
-/// Ten minutes by default, because listings are the most expensive requests.
+/// The number of beats between routine ownership checks. Ten minutes by default, because listings are the most
+/// expensive requests.
 const WATCH_BEATS: u32 = 6_000;

@@ -20,7 +20,8 @@ use crate::tiering::prefix::BucketPrefix;
 /// The catalog of the member.
 pub type TieringCatalog = CatalogReader<Arc<dyn Table>>;
 
-/// Provides a catalog with a log, a bucket, a clock and random numbers: enough to store packs.
+/// What storing packs needs from its environment: a catalog, a way to commit commands, a bucket, a clock and random
+/// numbers.
 #[async_trait]
 pub trait TieringHost: Send + Sync {
     /// The catalog.
@@ -38,8 +39,8 @@ pub trait TieringHost: Send + Sync {
     /// Runs blocking work.
     async fn run_offloaded(&self, work: Box<dyn FnOnce() + Send>);
 
-    /// Commits a command, and waits for the local catalog. Returns the command's position; `None` for a refused
-    /// command.
+    /// Commits a command, and waits until the local catalog has applied it. Returns the command's position; `None` for
+    /// a refused command.
     async fn commit(&self, command: TieringCommand) -> Result<Option<CommandPosition>, TieringError>;
 
     /// The [opened](BucketPrefix::open) prefix of the cluster.
@@ -49,17 +50,18 @@ pub trait TieringHost: Send + Sync {
 /// A running member, with a block store and peers.
 #[async_trait]
 pub trait TieringMember: TieringHost {
-    /// The cluster.
+    /// The cluster's id.
     fn cluster(&self) -> ClusterId;
 
-    /// The member itself.
+    /// This member's id.
     fn node(&self) -> NodeId;
 
-    /// The members in force, learners included.
+    /// The ids of the current members, learners included.
     fn members(&self) -> Vec<NodeId>;
 
-    /// Whether this member's catalog may be saved: there is no catalog alarm, or the alarm names only other members and
-    /// this one has passed the recount. This never permits a delete. The default trusts no catalog during an alarm.
+    /// Whether this member's catalog may be saved in a checkpoint or restore point: there is no catalog alarm, or the
+    /// alarm names only other members and this one has passed the audit's recount. This never permits a delete. The
+    /// default trusts no catalog during an alarm.
     ///
     /// # Errors
     /// The catalog can't be read.
@@ -70,19 +72,20 @@ pub trait TieringMember: TieringHost {
     /// Waits until the local catalog has every committed entry.
     async fn catch_up(&self) -> Result<(), TieringError>;
 
-    /// Commits a change of a reference even in a replaced cluster, and waits for the local catalog. It is no error if the
-    /// reference isn't as expected. The default commits nothing, so a restart forgets that the cluster was replaced.
+    /// Commits a change of a reference even in a replaced cluster, and waits until the local catalog has applied it. A
+    /// failed compare-and-swap is not an error. The default commits nothing, so a restart forgets that the cluster was
+    /// replaced.
     async fn change_reference(&self, _change: ReferenceChange) -> Result<(), TieringError> {
         Ok(())
     }
 
-    /// Waits.
+    /// Sleeps for `time`.
     async fn sleep(&self, time: Duration);
 
-    /// The local copies, hashed; `None` for a missing or damaged copy.
+    /// Reads the local copies of the blocks, and verifies their hashes; `None` for a missing or damaged copy.
     async fn copies(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, TieringError>;
 
-    /// Whether each block has a local copy, which needn't be hashed.
+    /// Whether each block has a local copy. An implementation needn't verify the hashes.
     async fn has_copies(&self, names: &[Multihash]) -> Result<Vec<bool>, TieringError> {
         Ok(self.copies(names).await?.iter().map(Option::is_some).collect())
     }
@@ -92,34 +95,38 @@ pub trait TieringMember: TieringHost {
         None
     }
 
-    /// A page of the block store.
+    /// Lists one page of the blocks in the local store, starting after `after`.
     async fn list_copies(&self, after: Option<Multihash>) -> Result<Page, TieringError>;
 
     /// Repairs the local copy from a peer, with a short timeout. Returns whether a peer had a copy.
     async fn ask_peers(&self, name: Multihash, length: u32) -> bool;
 
-    /// Whether no member has a good copy of a visible block. False if that is uncertain, for example while a member is
-    /// down.
+    /// Whether no member has an intact copy of a block that is in the catalog. False if that is uncertain, for example
+    /// while a member is down.
     async fn is_lost(&self, _name: Multihash, _length: u32) -> bool {
         false
     }
 
-    /// Stores the copy of a visible block durably.
+    /// Durably stores a local copy of a block that is in the catalog.
     async fn keep(&self, block: Block) -> Result<(), TieringError>;
 
-    /// As `PayloadExchange::begin_eviction`; returns the ticket.
+    /// Announces the eviction of these blocks, as `PayloadExchange::begin_eviction` does. Returns the ticket to pass to
+    /// `evict`.
     async fn begin_eviction(&self, names: Vec<Multihash>) -> Result<u64, TieringError>;
 
-    /// As `PayloadExchange::evict`, and waits for the end of the deletions.
+    /// Deletes local copies of packed blocks, as `PayloadExchange::evict` does, and waits until they are deleted.
+    /// Returns the evicted blocks.
     async fn evict(&self, ticket: u64, packed: Vec<(Multihash, LogIndex)>) -> Result<Vec<Multihash>, TieringError>;
 
-    /// As `PayloadExchange::want_compaction`.
+    /// Requests a log compaction up to `through`, as `PayloadExchange::want_compaction` does. Returns the index of the
+    /// last compacted entry.
     async fn want_compaction(&self, through: LogIndex) -> Result<LogIndex, TieringError>;
 
-    /// Keeps later entries in the log, and so the copies of deleted blocks, until the result is dropped or an eviction needs a compaction.
+    /// Keeps later entries from being compacted, and so retains the copies of blocks that they delete. This lasts until
+    /// the returned guard is dropped, or an eviction needs a compaction.
     fn hold_log(&self) -> Box<dyn Any + Send>;
 
-    /// The [parts](checkpoint_parts) of one state, no older than the call.
+    /// Streams the [parts](checkpoint_parts) of a consistent catalog view that is no older than this call.
     fn view(&self) -> BoxStream<'static, Result<CheckpointPart, ReadRowError>>;
 
     /// As [`view`](Self::view), with the [parts of an increment](increment_parts). The default reads all parts at once.
@@ -129,16 +136,16 @@ pub trait TieringMember: TieringHost {
     }
 }
 
-/// A part of one state of the catalog.
+/// One item in the stream of a catalog view from which a checkpoint is built.
 #[derive(Debug)]
 pub enum CheckpointPart {
-    /// Blocks that wait for a pack. All these parts come first.
+    /// Blocks that are queued for upload. All of these parts come before the first page.
     Queued(Vec<TieredBlock>),
-    /// A page of the dump.
+    /// A page of the catalog dump.
     Page(DumpPage),
 }
 
-/// The parts of a state, in order.
+/// Iterates over the parts of a catalog view: first the queued blocks, then the pages of the dump.
 pub fn checkpoint_parts<'a>(
     export: &'a CatalogExport<'_>,
 ) -> impl Iterator<Item = Result<CheckpointPart, ReadRowError>> + 'a {
@@ -174,7 +181,7 @@ impl dyn TieringHost + '_ {
         result.await.map_err(|_| TieringError::Local("the node is stopping".into()))
     }
 
-    /// Reads many records.
+    /// Runs a long catalog read outside the async runtime.
     pub(crate) async fn scan<T: Send + 'static>(
         &self,
         read: impl FnOnce(&TieringCatalog) -> Result<T, ReadRowError> + Send + 'static,
@@ -183,7 +190,7 @@ impl dyn TieringHost + '_ {
         Ok(self.aside(move || read(&rows)).await??)
     }
 
-    /// Commits a command that the state is expected to allow.
+    /// Commits a tiering command that the catalog is expected to accept, and returns its position.
     ///
     /// # Errors
     /// [`TieringError::Outdated`] if the command is refused.

@@ -1,4 +1,4 @@
-//! A restored catalog records packs that are in its prefix already. Only their indexes are read.
+//! Lets a restored catalog reuse the packs that are already in its bucket prefix. Only the packs' indexes are read.
 //!
 //! In a takeover, the log advances past the id of each pack whose index lists a needed block, and `Inherit`, `Locate`
 //! and `Seal` record the pack. A repeated ordinary restore reuses the packs of its earlier attempt in the same way, but
@@ -15,8 +15,8 @@ use crate::tiering::error::TieringError;
 use crate::tiering::host::TieringHost;
 use crate::tiering::prefix::origin_of;
 
-/// Records the locations of unpacked blocks in the existing packs whose keys pass `accepts`. `state` is the position of
-/// the checkpoint.
+/// Searches the existing packs whose keys pass `accepts` for blocks that the catalog has as unpacked, and records their
+/// locations. `state` is the log position of the restored checkpoint.
 ///
 /// The blocks needn't be queued. A block is left as it is if it is only in packs without an intact index, or whose id the
 /// catalog can't take.
@@ -34,7 +34,8 @@ pub async fn inherit(
     let indexes = prefix.list(INDEXES, PackId::parse).await?;
     let indexed = packs.into_iter().filter_map(|(object, bytes)| Some((object, bytes, *indexes.get(&object)?)));
     let mut packs: Vec<_> = indexed.filter(|(object, ..)| accepts(&object.pack_key())).collect();
-    // Of several copies, the checkpoint most likely holds the last one before its state, or else the first after it.
+    // A block may be in several packs. Prefer the last pack before the checkpoint, or else the first after it, because
+    // the checkpoint most likely retains that one.
     packs.sort_by_key(|(object, ..)| (state < origin_of(*object).1, origin_of(*object).1.0.abs_diff(state.0)));
     let read = |(object, bytes, index_bytes): (PackId, u64, u64)| async move {
         let index = prefix.read(&object.index_key(), 0..index_bytes).await?.unwrap_or_default();
@@ -57,7 +58,7 @@ async fn record(
     let (epoch, id) = origin_of(object);
     let mut written = BlockTotals::default();
     let mut offsets = Vec::new();
-    // In key order, neighbouring lookups and writes share pages of the table.
+    // Sort by multihash, so that consecutive lookups and writes hit the same pages of the catalog's table.
     index.blocks.sort_by_key(|(name, ..)| *name);
     for blocks in index.blocks.chunks(LIST_LIMIT_MAX) {
         let names: Vec<_> = blocks.iter().map(|(name, ..)| *name).collect();
@@ -81,7 +82,7 @@ async fn record(
     let nonce = object.0 as u32;
     let time = host.seconds();
     match host.change(tier, TieringChange::Inherit { id, epoch, nonce, length, written, time }).await {
-        // A pack of another epoch has the same id.
+        // Skip this pack: a pack of another epoch has the same id.
         Err(TieringError::Outdated) => return Ok(()),
         opened => opened?,
     };
@@ -91,7 +92,7 @@ async fn record(
     host.change(tier, TieringChange::Seal(id)).await.map(drop)
 }
 
-/// Indexes that are read at a time.
+/// The maximum number of pack indexes that are read concurrently.
 const READS_MAX: usize = 16;
 
 /// The maximum number of log entries that are appended to reach the id of a pack.

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 
 use crate::packs::layout::{MANIFESTS, POINTS};
 
-/// The orphans of the last sweep. Listings have no timestamps, so the delay counts from when this process first saw one.
+/// The orphans (objects without a catalog record) that the last sweep found. Listings have no timestamps, so the
+/// removal delay runs from when this process first saw each orphan.
 #[derive(Debug, Default)]
 pub(crate) struct OrphanTracker {
     first_seen: BTreeMap<String, Duration>,

@@ -16,7 +16,7 @@ pub(crate) enum PrefixOwnership {
     Sole,
     /// A second cluster may need the objects, so nothing is deleted.
     Shared(TieringError),
-    /// Another history has succeeded this one, so nothing is deleted, saved or evicted.
+    /// Another cluster or a newer history has replaced this one, so nothing is deleted, saved or evicted.
     Replaced(TieringError),
 }
 
@@ -29,18 +29,21 @@ impl PrefixOwnership {
     }
 }
 
-/// The member's last result, which a failed check doesn't change, and a copy of the cluster's [`ReplacementMarker`].
+/// The result of this member's last successful check of who owns the prefix, and a cached copy of the cluster's
+/// [`ReplacementMarker`].
 #[derive(Debug, Default)]
 pub(crate) struct KnownPrefixOwnership(watch::Sender<PrefixOwnershipState>);
 
 #[derive(Debug, Default)]
 struct PrefixOwnershipState {
     has_started: bool,
-    /// Whether the member has caught up since the start, read the record, and tried to check the prefix that is in use.
+    /// Whether the member has caught up since it started, read the replacement record, and tried to check the prefix
+    /// that is in use.
     is_informed: bool,
-    /// The attachment in which the catalog marks the cluster as replaced, and the state that was read.
+    /// The id of the bucket attachment for which the catalog marks the cluster as replaced, if any, and the log index
+    /// at which that was read.
     recorded: (Option<u64>, LogIndex),
-    /// The attachment id, the time of the check, and its result.
+    /// The last ownership check: the bucket attachment's id, the time of the check, and its result.
     last: Option<(u64, Duration, PrefixOwnership)>,
 }
 
@@ -58,18 +61,19 @@ impl KnownPrefixOwnership {
         self.0.send_modify(|known| known.last = None);
     }
 
-    /// The attachment in which this member's last check found the cluster replaced.
+    /// The id of the bucket attachment, if this member's last check of it found that the cluster was replaced.
     pub(crate) fn found_replaced_in(&self) -> Option<u64> {
         if let Some((id, _, PrefixOwnership::Replaced(_))) = self.0.borrow().last { Some(id) } else { None }
     }
 
-    /// The attachment in which the cluster was replaced, according to the record or to this member's last check.
+    /// The id of the bucket attachment, if the cluster was replaced according to the catalog or to this member's last
+    /// check.
     pub(crate) fn replaced_in(&self) -> Option<u64> {
         let (recorded, _) = self.0.borrow().recorded;
         recorded.or_else(|| self.found_replaced_in())
     }
 
-    /// Updates the copy of the record, which spares each write a catalog lookup.
+    /// Refreshes the cached copy of the replacement record. The cache spares each write a catalog lookup.
     pub(crate) fn read_record(&self, rows: &TieringCatalog) -> Result<(), ReadRowError> {
         let ValueAtLogPosition { position, value: record } = ReplacementMarker::read(rows)?;
         let tier = if record.exists() { rows.tier()?.value } else { None };
@@ -94,7 +98,7 @@ impl KnownPrefixOwnership {
         drop(self.0.subscribe().wait_for(|known| known.is_informed).await);
     }
 
-    /// Records that the first check has ended or failed, or that the cluster has no bucket.
+    /// Records that the first ownership check has ended or failed, or that the cluster has no bucket.
     pub(crate) fn end_startup(&self) {
         self.0.send_modify(|known| known.has_started = true);
     }

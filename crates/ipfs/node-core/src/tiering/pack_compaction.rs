@@ -16,11 +16,11 @@ use crate::tiering::tiering_context::{IDLE, PauseBeats, TieringTaskRound};
 #[derive(Debug, Default)]
 pub(crate) struct PackCompactor {
     after: CommandPosition,
-    /// When the last walk began that tried to heal packs.
+    /// The start time of the last pass over the packs that tried to repair damaged ones.
     healed_at: Option<Duration>,
-    /// Whether the present walk tries to heal packs.
+    /// Whether the current pass over the packs tries to repair damaged ones.
     heals: bool,
-    /// Whether a walk of this leader has reached the last pack.
+    /// Whether this leader has completed a pass over all packs.
     has_walked: bool,
 }
 
@@ -34,7 +34,7 @@ impl PackCompactor {
                 round.tier.damaged_packs > 0 && round.has_passed(self.healed_at, round.policy.beat * HEAL_BEATS);
             self.healed_at = if self.heals { Some(round.host.now()) } else { self.healed_at };
         }
-        // A page that fails mustn't keep the walk from the other pages.
+        // Advance the cursor first, so that an error on this page doesn't block the later pages.
         self.after =
             packs.last().filter(|_| packs.len() == LIST_LIMIT_MAX).map_or(CommandPosition::ZERO, |last| last.id);
         let mut refusals = DeferredErrors::default();
@@ -73,20 +73,22 @@ impl PackCompactor {
 async fn advance(round: &TieringTaskRound<'_>, pack: &PackRecord) -> Result<(), TieringError> {
     let tier = &round.tier;
     let now = round.host.seconds();
-    // Failing uploads must not fill the bucket.
+    // Skip the removal delay for a purge, and for packs that were never verified, so that failing uploads can't fill
+    // the bucket.
     let is_urgent = !pack.is_verified || tier.purges(pack);
     let waits = |since: u64| !is_urgent && now < since.saturating_add(round.policy.removal_delay.as_secs());
     let change = match pack.state {
         PackState::Open if !round.work.uploader.is_uploading(pack) => TieringChange::Seal(pack.id),
         _ if pack.live.blocks == 0 && round.host.rows().is_suspect()? => return Ok(()),
         PackState::Sealed if pack.live.blocks == 0 && !tier.holds(pack) => TieringChange::Condemn(pack.id, now),
-        // After a move, the sweep may still need the pack to replace a missing one.
+        // Keep the pack until the sweep has checked the bucket: after a bucket move, it may be needed to recover the
+        // blocks of a missing pack.
         PackState::Condemned { .. } if tier.is_in_doubt => return Ok(()),
         PackState::Condemned { .. } if tier.history.is_some_and(|history| history.holds(pack)) => return Ok(()),
         PackState::Condemned { time }
             if tier.owns(pack.epoch) && !waits(time) && !may_have_unplaced_blocks(tier, pack) =>
         {
-            // The saved states of an adopted epoch are deleted before its packs.
+            // Keep an adopted epoch's pack until the sweep has deleted that epoch's checkpoints and restore points.
             if !is_urgent && pack.epoch != tier.epoch && round.work.orphans.lock().cleared_epochs < tier.adopted.len() {
                 return Ok(());
             }
@@ -100,7 +102,7 @@ async fn advance(round: &TieringTaskRound<'_>, pack: &PackRecord) -> Result<(), 
         PackState::Open | PackState::Sealed | PackState::Condemned { .. } => return Ok(()),
     };
     match round.change(change).await {
-        // A checkpoint has begun meanwhile.
+        // A refused change isn't an error: a checkpoint that retains the pack may have begun meanwhile.
         Ok(_) | Err(TieringError::Outdated) => Ok(()),
         Err(error) => Err(error),
     }
@@ -143,7 +145,7 @@ async fn repack(round: &TieringTaskRound<'_>, packs: &[&PackRecord]) -> Result<(
     if rest.is_empty() { Ok(()) } else { round.pack(&rest).await.map(drop) }
 }
 
-/// About the bytes that the blocks take in a pack and its index.
+/// The approximate number of bytes that the blocks take in a pack and its index.
 const fn weight(amount: BlockTotals) -> u64 {
     amount.bytes + 80 * amount.blocks
 }
@@ -151,8 +153,8 @@ const fn weight(amount: BlockTotals) -> u64 {
 /// A pack counts as small if it is smaller than a full pack divided by this number.
 const SMALL_PART: u64 = 16;
 
-/// Small packs are merged once a page has this many of them.
+/// Small packs are merged once one page of the pack list has at least this many of them.
 const MERGED_MIN: usize = 32;
 
-/// The beats between two attempts to heal a pack.
+/// The minimum number of beats between two attempts to repair a damaged pack.
 const HEAL_BEATS: u32 = 100;

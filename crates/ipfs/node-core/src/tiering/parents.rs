@@ -1,7 +1,7 @@
-//! The choice of the stored state on which the next checkpoint or restore point builds.
+//! Chooses the parent on which the next incremental checkpoint or restore point builds.
 //!
-//! A checkpoint builds on the last checkpoint, and a point on the last point, so chains stay short. Each falls back on the
-//! other kind: the journal of a member that took a snapshot may not reach the last checkpoint.
+//! A checkpoint builds on the last checkpoint, and a point on the last point, so chains stay short. Each falls back on
+//! the other kind: the change journal of a member that installed a snapshot may not reach back to the last checkpoint.
 //!
 //! A checkpoint contains the full catalog only if:
 //!
@@ -25,7 +25,7 @@ use crate::tiering::error::TieringError;
 use crate::tiering::prefix::{BucketPrefix, checkpoint_id};
 use crate::tiering::tiering_context::TieringTaskRound;
 
-/// The manifests of the newest checkpoint and point, as far as this leader knows them.
+/// The cached manifests of the newest checkpoint and the newest restore point.
 #[derive(Debug, Default)]
 pub(crate) struct ParentManifests {
     pub(crate) checkpoint: Option<BackupManifest>,
@@ -34,7 +34,7 @@ pub(crate) struct ParentManifests {
 }
 
 impl ParentManifests {
-    /// `None` if a full checkpoint is due.
+    /// Chooses the parent of the next checkpoint; `None` if that checkpoint has to be full.
     pub(crate) async fn of_checkpoint(
         &mut self,
         round: &TieringTaskRound<'_>,
@@ -45,7 +45,7 @@ impl ParentManifests {
         self.chunks.if_intact(round, parent).await
     }
 
-    /// `None` if a checkpoint has to come first.
+    /// Chooses the parent of the next restore point; `None` if a checkpoint has to be stored first.
     pub(crate) async fn of_point(
         &mut self,
         round: &TieringTaskRound<'_>,
@@ -57,7 +57,8 @@ impl ParentManifests {
         self.chunks.if_intact(round, below).await
     }
 
-    /// The newest checkpoint of this epoch, and a later point with the same base.
+    /// Returns the possible parents: the newest checkpoint of this epoch, and a later restore point that builds on the
+    /// same full dump.
     async fn candidates(&mut self, round: &TieringTaskRound<'_>) -> Result<[Option<&BackupManifest>; 2], TieringError> {
         let tier = &round.tier;
         let newest = tier.published().next_back().filter(|it| it.epoch == tier.epoch);
@@ -90,7 +91,7 @@ async fn first_in_journal(
     Ok(None)
 }
 
-/// Checks catalog chunks, and remembers the keys of those with wrong bytes.
+/// Checks catalog chunks, and remembers the keys of corrupt ones.
 #[derive(Debug, Default)]
 pub(crate) struct ChunkChecker(BTreeSet<String>);
 
@@ -129,7 +130,8 @@ impl ChunkChecker {
         Ok(())
     }
 
-    /// `None` if `parent` has lost a chunk, which all later states would lack too.
+    /// Returns `parent` if none of its chunks is missing or known to be damaged. Everything built on it would lack such
+    /// a chunk too.
     async fn if_intact(
         &mut self,
         round: &TieringTaskRound<'_>,
@@ -157,13 +159,13 @@ fn is_outgrown(round: &TieringTaskRound<'_>, parent: &BackupManifest) -> bool {
     let bytes = |layer: &DumpLayer| layer.chunks.iter().map(|(length, _)| length).sum::<u64>();
     bytes(dump) <= increments.iter().map(bytes).sum::<u64>().max(round.policy.small_catalog_bytes)
         || layers.len() >= CHECKPOINT_LAYERS_MAX
-        // The dump has the names of the purged blocks.
+        // A dump from before a purge request still lists the multihashes of the purged blocks.
         || dump.position.index < round.tier.purge_wanted.index()
         // A purge drops the earlier checkpoints, so the checkpoints that it stores must be independent of each other.
         || round.policy.checkpoints_kept > 1 && round.tier.purged < round.tier.purge_wanted
 }
 
-/// `None` if the manifest is missing or damaged.
+/// Reads the manifest `id` from the given directory of the prefix; `None` if it is missing or damaged.
 pub(crate) async fn find_manifest(
     prefix: &BucketPrefix,
     subfolder: &str,
@@ -173,7 +175,7 @@ pub(crate) async fn find_manifest(
     read_manifest(prefix, subfolder, id, found.unwrap_or(0)).await
 }
 
-/// As [`find_manifest`], with a known length.
+/// As [`find_manifest`], but skips the listing because the manifest's length is known.
 pub(crate) async fn read_manifest(
     prefix: &BucketPrefix,
     subfolder: &str,
@@ -190,5 +192,5 @@ const SAMPLE_BYTES: u64 = 16 << 20;
 
 const CHECKPOINT_LAYERS_MAX: usize = 256;
 
-/// The maximum number of layers that a restore point adds to those of its checkpoint.
+/// The maximum number of catalog increments that a restore point adds on top of its checkpoint.
 const POINT_LAYERS_MAX: usize = 128;

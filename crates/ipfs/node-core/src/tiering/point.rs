@@ -1,8 +1,9 @@
 //! The leader stores restore points between the checkpoints.
 //!
-//! A state stores the catalog in *layers*: a full dump, followed by increments with the new value or a tombstone for each
-//! changed record. Increments hold records rather than log entries, because replaying a log needs sessions, imports and a
-//! writable catalog, and because entries contain inlined blocks that a purge would have to find.
+//! A saved state (a checkpoint or restore point) stores the catalog in *layers*: a full dump, followed by increments
+//! with the new value or a tombstone for each changed record. Increments hold records rather than log entries, because
+//! replaying a log needs sessions, imports and a writable catalog, and because entries contain inlined blocks that a
+//! purge would have to find.
 //!
 //! 1. Each member writes the keys of changed records to a local journal, atomically with the change. So any member has a
 //!    journal when it becomes the leader.
@@ -47,8 +48,8 @@ use crate::tiering::draft::CheckpointDraft;
 use crate::tiering::error::TieringError;
 use crate::tiering::tiering_context::TieringTaskRound;
 
-/// The newest restore point with its time. Clocks may differ, so the time at which this leader first saw the point is
-/// used if it is earlier.
+/// Decides when a restore point is due, from the log position and the creation time of the newest one. Clocks may
+/// differ, so the time at which this leader first saw the point is used if it is earlier.
 #[derive(Debug, Default)]
 pub(crate) struct RestorePointTimer(Option<(CommandPosition, Duration)>);
 
@@ -60,7 +61,8 @@ impl RestorePointTimer {
         let known = self.0.filter(|(stamp, _)| *stamp == newest.stamp);
         let time = known.map_or(Duration::from_secs(newest.time), |(_, time)| time).min(now);
         self.0 = Some((newest.stamp, time));
-        // A point packs the queue, so it mustn't shorten the delay of packs.
+        // Storing a restore point also packs the queued blocks, so wait at least `pack_delay`, or packs would be closed
+        // early.
         let is_old = round.policy.point_interval.max(round.policy.pack_delay) <= now.saturating_sub(time);
         let lags =
             |checkpoint: CommandPosition| newest.stamp < checkpoint || is_old && newest.stamp < round.tier.changed;
@@ -68,7 +70,7 @@ impl RestorePointTimer {
     }
 }
 
-/// Stores the present state as an increment over `parent`.
+/// Stores a restore point: the current catalog, as an increment over `parent`.
 pub(crate) async fn create(
     round: &TieringTaskRound<'_>,
     parent: &BackupManifest,
@@ -90,7 +92,8 @@ pub(crate) async fn create(
     Ok(draft.backup)
 }
 
-/// Makes the checkpoint `begun` a point too, which outlasts the checkpoint. If that is too late, asks for a point.
+/// Publishes the checkpoint `begun` as a restore point too, which can outlast the checkpoint. If it is too late for
+/// that, requests a new restore point.
 pub(crate) async fn share(
     round: &TieringTaskRound<'_>,
     begun: CommandPosition,

@@ -12,25 +12,28 @@ pub struct TieringPolicy {
     pub local_bytes: Option<u64>,
     /// A pack is closed once its blocks have this many bytes; 40 MiB by default, which is also the maximum.
     pub pack_bytes: u64,
-    /// How long blocks wait for a pack to fill; a minute by default.
+    /// How long queued blocks wait for a full pack before a smaller one is uploaded; a minute by default.
     pub pack_delay: Duration,
-    /// The time between two checkpoints of a cluster that changes; an hour by default.
+    /// The time between two checkpoints while the cluster receives writes; an hour by default.
     pub checkpoint_interval: Duration,
     /// The number of checkpoints that are kept, from 1 to 100; 2 by default.
     pub checkpoints_kept: usize,
-    /// A catalog of at most this many bytes is stored whole in each checkpoint; 256 KiB by default.
+    /// A catalog of at most this many bytes is stored in full in each checkpoint, not as an increment; 256 KiB by
+    /// default.
     pub small_catalog_bytes: u64,
-    /// The time between two restore points of a cluster that changes, unless `pack_delay` is longer; a minute by default.
+    /// The time between two restore points while the cluster receives writes, unless `pack_delay` is longer; a minute
+    /// by default.
     pub point_interval: Duration,
     /// How far back the restore points reach; by default as far as `removal_delay`.
     pub restore_period: Option<Duration>,
     /// How long an unused pack stays in the bucket; a day by default.
     pub removal_delay: Duration,
-    /// The time between two checks of a pack; 30 days by default. `None` for no checks.
+    /// The time between two scrubs of the same pack; 30 days by default. `None` disables the scrub.
     pub scrub_interval: Option<Duration>,
-    /// The most bytes per second that the checks read; 4 MiB by default.
+    /// The maximum rate at which the scrub reads packs, in bytes per second; 4 MiB by default.
     pub scrub_bytes_per_second: u64,
-    /// Whether the default rate rises with the bytes in packs, so that a pass takes half of the interval; true by default.
+    /// Whether the default scrub rate rises with the total size of the packs, so that a pass takes at most half of
+    /// `scrub_interval`; true by default.
     pub scrub_follows_size: bool,
     /// The pause of an idle task, called a *beat*; 100 ms by default. All other pauses are multiples of it.
     pub beat: Duration,
@@ -69,7 +72,7 @@ impl TieringPolicy {
         self.pack_bytes.min(self.local_bytes.unwrap_or(u64::MAX) / 8).clamp(1, PACK_BYTES_MAX)
     }
 
-    /// The bytes per second at which `pack_bytes` are checked.
+    /// The scrub rate in bytes per second, for packs with a total size of `pack_bytes`.
     pub(crate) fn scrub_rate(&self, pack_bytes: u64) -> u64 {
         let follows = self.scrub_follows_size && self.scrub_bytes_per_second == Self::default().scrub_bytes_per_second;
         let needed = self.scrub_interval.filter(|_| follows).and_then(|it| pack_bytes.checked_div(it.as_secs() / 2));
@@ -87,12 +90,12 @@ impl TieringPolicy {
     }
 }
 
-/// The disk space that a copy takes, with the store's records for its put and its delete.
+/// The disk space that the local copy of a block takes, including the block store's records for its put and its delete.
 pub(crate) fn disk_bytes_for(length: u32) -> u64 {
     u64::from(length) + 256
 }
 
-/// A pack takes three requests, so a GiB takes about 80.
+/// The maximum pack size. Uploading a pack takes three requests, so a GiB takes about 80.
 const PACK_BYTES_MAX: u64 = 40 << 20;
 
 #[cfg(test)]

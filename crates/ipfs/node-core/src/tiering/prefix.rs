@@ -22,23 +22,24 @@ use crate::packs::layout::{self, CATALOGS, CLUSTER_MARKER, HOLDERS, INDEXES, MAN
 use crate::packs::{forks, manifest};
 use crate::tiering::error::TieringError;
 
-/// The objects of one attachment. Keys are relative to the prefix.
+/// A handle to the objects in a cluster's bucket prefix. Keys are relative to the prefix.
 #[derive(Clone, Debug)]
 pub struct BucketPrefix {
     pub(crate) store: Arc<dyn ObjectStore>,
     pub(crate) name: String,
-    /// The key of the object that lets this cluster write and delete.
+    /// The key of this cluster's marker object. The cluster may write and delete only while that object exists.
     pub(crate) marker: String,
 }
 
 impl BucketPrefix {
-    /// The name of the prefix for the attachment `id`.
+    /// The name of the prefix for the bucket attachment `id`.
     #[must_use]
     pub fn name(cluster: ClusterId, id: u64) -> String {
         format!("{cluster}-{id:016x}")
     }
 
-    /// The name of the cluster's prefix, which another cluster or attachment may have made.
+    /// The name of the prefix that the cluster uses. It may have been inherited from another cluster or an earlier
+    /// bucket attachment.
     #[must_use]
     pub fn name_of(cluster: ClusterId, tier: &BucketTier) -> String {
         tier.tenure.as_ref().map_or_else(|| Self::name(cluster, tier.id), |tenure| tenure.folder.to_string())
@@ -72,7 +73,8 @@ impl BucketPrefix {
         Ok(bucket_prefix)
     }
 
-    /// As [`open`](Self::open), but replaces a deleted marker if one of the `live` packs is there, or if there are none.
+    /// As [`open`](Self::open), but recreates a deleted marker if the prefix contains one of the `live` packs, or if
+    /// `live` is empty.
     ///
     /// # Errors
     /// As [`open`](Self::open).
@@ -100,7 +102,7 @@ impl BucketPrefix {
         }
         self.refuse_rival().await?;
         self.mark().await?;
-        // A takeover may have happened between the check and the put.
+        // Check again, and withdraw the marker if a takeover happened between the first check and the put.
         let alone = self.refuse_rival().await;
         if matches!(alone, Err(TieringError::TakenOver { .. })) {
             self.delete_unmarked(&self.marker).await?;
@@ -113,7 +115,7 @@ impl BucketPrefix {
         drop(self.delete_unmarked(&self.marker).await);
     }
 
-    /// The bytes of a range; `None` if the object is missing or too short.
+    /// Reads a byte range of an object; `None` if the object is missing or too short.
     ///
     /// # Errors
     /// The request failed.
@@ -152,7 +154,7 @@ impl BucketPrefix {
         }
     }
 
-    /// The key below the bucket's prefix, for messages.
+    /// Prepends the name of the cluster's prefix to `key`, which gives the key for the object store and for messages.
     pub(crate) fn path(&self, key: &str) -> String {
         format!("{}/{key}", self.name)
     }
@@ -177,8 +179,8 @@ impl BucketPrefix {
         self.rival().await?.map_or(Ok(()), |key| Err(TieringError::TakenOver { key: self.path(&key) }))
     }
 
-    /// The key of another cluster's marker. The first cluster's marker can return after a takeover, through a copy of the
-    /// prefix.
+    /// Looks for another cluster's marker, and returns its key. This includes the original cluster's marker, which
+    /// copying the prefix can bring back after a takeover.
     pub(crate) async fn rival(&self) -> Result<Option<String>, TieringError> {
         let other = |name: &str| Some(format!("{HOLDERS}/{name}")).filter(|key| *key != self.marker);
         if let Some((key, _)) = self.list(HOLDERS, other).await?.pop_first() {
@@ -188,8 +190,8 @@ impl BucketPrefix {
         Ok(is_back.then(|| CLUSTER_MARKER.to_owned()))
     }
 
-    /// Deletes the call object of a [takeover](Self::take_over), or of an adoption by another epoch, to signal that
-    /// this cluster is still running.
+    /// Signals that this cluster is still running, by deleting the probe (the *call object*) that a
+    /// [takeover](Self::take_over) or another epoch's adoption has written.
     pub(crate) async fn respond_to_takeover(&self, epoch: ClusterHistoryEpoch) -> Result<(), TieringError> {
         if self.read(&call_key(), 0..1).await?.is_some() && !self.has_call(call_prefix(epoch)).await? {
             self.delete_signal(&call_key()).await?;
@@ -197,7 +199,7 @@ impl BucketPrefix {
         Ok(())
     }
 
-    /// Writes a call object, which the running members of every other epoch delete within 300
+    /// Writes a probe (the *call object*) to detect running members of other epochs, which delete it within 300
     /// [beats](crate::tiering::TieringPolicy::beat).
     ///
     /// # Errors
@@ -206,7 +208,8 @@ impl BucketPrefix {
         self.put(&call_key(), call_of(epoch, node).into()).await
     }
 
-    /// Whether the call object that `node` has written is still there.
+    /// Whether the probe that `node` wrote with `call_other_epochs` still exists, which means that no running member
+    /// has responded.
     ///
     /// # Errors
     /// The request failed.
@@ -218,7 +221,7 @@ impl BucketPrefix {
         Ok(self.read(&call_key(), 0..prefix.len() as u64).await?.is_some_and(|found| found == prefix.as_bytes()))
     }
 
-    /// Deletes the call object.
+    /// Deletes the probe that `call_other_epochs` wrote.
     ///
     /// # Errors
     /// A request failed.
@@ -230,7 +233,7 @@ impl BucketPrefix {
         self.put_unmarked(&self.marker, Bytes::from_static(MARKER.as_bytes())).await
     }
 
-    /// Tries each kind of request.
+    /// Tests access to the bucket by writing, reading, listing and deleting a probe object.
     pub(crate) async fn probe(&self, node: NodeId, nonce: u32) -> Result<(), TieringError> {
         let name = node.0.to_string();
         let bytes = Bytes::from(format!("{nonce:08x}\n"));
@@ -273,7 +276,8 @@ impl BucketPrefix {
         unless_absent(self.store.delete(&self.path(key)).await)
     }
 
-    /// The lengths of the objects under a sub-prefix, by their parsed names.
+    /// Lists the objects under a sub-prefix, and returns their lengths by parsed name. Skips names that `parse`
+    /// rejects.
     pub(crate) async fn list<N: Ord + Send>(
         &self,
         bucket_prefix: &str,
@@ -287,12 +291,14 @@ fn call_key() -> String {
     format!("{PROBES}/{CALL}")
 }
 
-/// The call object of a takeover contains only a line break, and names no epoch, so every epoch deletes it.
+/// The start of the content of a call object from `epoch`, by which that epoch's members know to leave it alone. A
+/// takeover's call object contains only a line break, so members of every epoch delete it.
 fn call_prefix(epoch: ClusterHistoryEpoch) -> String {
     format!("{:08x} ", epoch.0)
 }
 
-/// A call object names its node, so that a new call from another node can't hide that this one was deleted.
+/// The content of the call object that `node` writes. It includes the node id, so that a new call from another node
+/// can't hide that this one was deleted.
 fn call_of(epoch: ClusterHistoryEpoch, node: NodeId) -> String {
     format!("{}{}\n", call_prefix(epoch), node.0)
 }
@@ -309,22 +315,22 @@ pub fn checkpoint_id(checkpoint: &Checkpoint) -> String {
     manifest::id(checkpoint.time, checkpoint.epoch.0)
 }
 
-/// The name of a pack's objects: the epoch, the id and the nonce.
+/// The name of a pack's objects in the bucket, which combines the pack's epoch, id and nonce.
 pub(crate) fn object_of(pack: &PackRecord) -> PackId {
     PackId((pack.epoch.0 as u128) << 96 | (pack.id.0 as u128) << 32 | pack.nonce as u128)
 }
 
-/// The epoch and the id in the name of a pack.
+/// Extracts the epoch and the pack id from the object name of a pack.
 pub(crate) const fn origin_of(PackId(name): PackId) -> (ClusterHistoryEpoch, CommandPosition) {
     (ClusterHistoryEpoch((name >> 96) as u32), CommandPosition((name >> 32) as u64))
 }
 
-/// The epoch in the id of a checkpoint or restore point.
+/// Extracts the epoch from the id of a checkpoint or restore point.
 pub(crate) fn epoch_of(id: &str) -> Option<ClusterHistoryEpoch> {
     forks::epoch_of(id).map(ClusterHistoryEpoch)
 }
 
-/// Deleting an absent object is no error.
+/// Converts the result of a delete, treating an absent object as success.
 pub(crate) fn unless_absent(deleted: Result<(), ObjectError>) -> Result<(), TieringError> {
     match deleted {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),

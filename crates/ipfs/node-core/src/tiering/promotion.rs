@@ -1,6 +1,7 @@
 //! A member with a limit on its local bytes stores copies of the blocks that its clients have read from packs.
 //!
-//! The copies take the path of a repair, so the data plane reclaims them after a delete like all others.
+//! The copies are stored in the same way as repaired blocks, so the data plane reclaims them after a delete like all
+//! others.
 //!
 //! Caching stops at 11/16 of `local_bytes`, because blocks that await upload take priority.
 
@@ -10,7 +11,7 @@ use futures::future::join_all;
 use crate::tiering::policy::disk_bytes_for;
 use crate::tiering::tiering_context::TieringContext;
 
-/// Never returns.
+/// Stores local copies of the blocks in the promotion queue, as space allows. Never returns.
 pub(crate) async fn store_promotions(work: &TieringContext) {
     let mut beats_left = SPACE_BEATS;
     loop {
@@ -28,8 +29,8 @@ pub(crate) async fn store_promotions(work: &TieringContext) {
     }
 }
 
-/// How many of the blocks fit below 11/16 of the local capacity: enough to cause an eviction, and too little to slow
-/// puts.
+/// How many of the blocks fit below 11/16 of the local capacity. That limit is high enough to trigger an eviction, and
+/// too low to throttle puts.
 fn fitting(work: &TieringContext, blocks: &[Block]) -> usize {
     let bytes_max = work.member.policy().local_bytes.unwrap_or(0) / 16 * 11;
     let mut bytes = work.tiering_state.local_bytes();
@@ -41,8 +42,8 @@ fn fitting(work: &TieringContext, blocks: &[Block]) -> usize {
 }
 
 async fn keep(work: &TieringContext, block: Block) {
-    // The block may have been deleted since the read. And a copy that can't be evicted would take up space that puts
-    // need.
+    // Store only a block that can be evicted again. It may have been deleted since the read, and a copy that can't be
+    // evicted would take up space that puts need.
     if matches!(work.member.rows().evictable(&[*block.multihash()]).as_deref(), Ok([Some(_)])) {
         let _the_pack_has_it = work.member.keep(block).await;
     }
@@ -51,5 +52,5 @@ async fn keep(work: &TieringContext, block: Block) {
 /// The number of copies stored concurrently: a quarter of the data plane's default limit for repairs.
 const KEPT_AT_ONCE: usize = 64;
 
-/// How long blocks wait for an eviction to free space.
+/// How many beats queued blocks wait for an eviction to free space, before they are dropped from the queue.
 const SPACE_BEATS: u32 = 30;

@@ -10,7 +10,7 @@ use tokio::sync::Notify;
 /// and offered again at a later read.
 #[derive(Debug, Default)]
 pub(crate) struct PromotionQueue {
-    /// The blocks, and their bytes.
+    /// The queued blocks, and their total size in bytes.
     queue: Mutex<(VecDeque<Block>, usize)>,
     added: Notify,
 }
@@ -26,7 +26,8 @@ impl PromotionQueue {
         }
     }
 
-    /// Waits for the oldest blocks. They stay in the queue until they are [removed](Self::remove).
+    /// Waits until the queue isn't empty, and returns up to `count` of the oldest blocks. They stay in the queue until
+    /// they are [removed](Self::remove).
     pub(crate) async fn first(&self, count: usize) -> Vec<Block> {
         while self.queue.lock().0.is_empty() {
             self.added.notified().await;

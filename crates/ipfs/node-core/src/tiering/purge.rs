@@ -44,7 +44,8 @@ pub(crate) async fn round(round: &TieringTaskRound<'_>) -> Result<PauseBeats, Ti
         info!("purged_bucket");
         return Ok(IDLE);
     };
-    // The first checkpoint after the request is full, so no layer keeps the names of the blocks.
+    // Also replace everything saved before the purge request, since its catalog chunks list the purged multihashes. The
+    // first checkpoint after the request is full, so it builds on none of them.
     let changed =
         if tier.history.is_some() { changed.max(CommandPosition::end_of(tier.purge_wanted.index())) } else { changed };
     // Two independent checkpoints replace the old ones, so that one lost object can't destroy all saved states.

@@ -19,9 +19,11 @@ use crate::tiering::upload::PackUploader;
 
 #[derive(Debug, Default)]
 pub(crate) struct QueuedBlockPacker {
-    /// The last block that was tried. Blocks before it are left in the queue only for lack of a copy.
+    /// The cursor in the upload queue: the last block that was tried. Earlier blocks are still queued only if no copy
+    /// of them was found.
     after: Option<TieredBlock>,
-    /// Since when the queue has blocks, or the last time that it was packed to its end.
+    /// The start of the current `pack_delay`: when the queue became non-empty, or when packs were last uploaded before
+    /// the delay had passed.
     waiting_since: Option<Duration>,
 }
 
@@ -55,7 +57,7 @@ impl QueuedBlockPacker {
     }
 }
 
-/// Queues the next blocks from before the attachment.
+/// Queues for upload the next page of the blocks that were stored before the bucket was attached.
 async fn backfill(round: &TieringTaskRound<'_>) -> Result<PauseBeats, TieringError> {
     let after = if let BackfillProgress::Through(name) = round.tier.backfill { Some(name) } else { None };
     let page = round.host.scan(move |rows| rows.list(after, LIST_LIMIT_MAX)).await?.value;
@@ -67,8 +69,8 @@ async fn backfill(round: &TieringTaskRound<'_>) -> Result<PauseBeats, TieringErr
     Ok(0)
 }
 
-/// The blocks of the next packs, and whether they reach the end of the queue. The last pack needn't be full if the
-/// blocks are overdue.
+/// Divides the queued blocks after `after` into the next packs, and also returns whether the end of the queue was
+/// reached. A last, partly filled pack is included only if `is_overdue`.
 async fn next_batches(
     round: &TieringTaskRound<'_>,
     mut after: Option<TieredBlock>,
@@ -90,7 +92,8 @@ async fn next_batches(
     Ok((batches, false))
 }
 
-/// Fills a pack while the one before is uploaded. Packs are reserved in order, so that a reader can read ahead.
+/// Uploads each batch as a pack, and fills the next pack meanwhile. Packs are reserved in order, so that a reader can
+/// read ahead.
 async fn upload(round: &TieringTaskRound<'_>, batches: Vec<Vec<TieredBlock>>) -> Result<(), TieringError> {
     let prefix = &round.prefix().await?;
     let fill_lock = &Mutex::new(());
@@ -105,7 +108,8 @@ async fn upload(round: &TieringTaskRound<'_>, batches: Vec<Vec<TieredBlock>>) ->
         if uploads.try_next().await?.is_none() {
             return Ok(());
         }
-        // Clear the failure now: on a slow link, the round may take much longer to end.
+        // An upload has succeeded, so clear the task's reported failure now: on a slow link, the remaining uploads may
+        // take much longer.
         if round.work.tiering_state.note(PACKING, None) {
             info!(chore = PACKING, "bucket_chore_works");
         }
@@ -124,10 +128,11 @@ async fn upload_one(
     reserved.upload(round.host, &round.tier, prefix).await.map(drop)
 }
 
-/// Packs in memory at a time.
+/// The maximum number of packs that are in memory at a time, being filled or uploaded.
 const UPLOADS_MAX: usize = 2;
 
-/// A round ends after this many packs or blocks, so that a checkpoint can run.
+/// The maximum numbers of packs and blocks that are uploaded before the queue lock is released, so that a checkpoint
+/// can run.
 const ROUND_PACKS_MAX: usize = 16;
 
 const ROUND_BLOCKS_MAX: usize = 100_000;

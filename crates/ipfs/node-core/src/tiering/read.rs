@@ -1,4 +1,4 @@
-//! The read of a block from its pack.
+//! Reads a block from its pack in the bucket.
 
 use core::ops::Range;
 
@@ -12,10 +12,10 @@ use crate::tiering::host::TieringCatalog;
 use crate::tiering::prefix::pack_key;
 use crate::tiering::tiering_state::TieringState;
 
-/// The packs of a cluster, perhaps behind a cache.
+/// Read access to a cluster's packs, possibly through a cache.
 #[async_trait]
 pub trait PackSource: Send + Sync {
-    /// The bytes of a range; `None` if the pack is missing or too short.
+    /// Reads a byte range of a pack; `None` if the pack is missing or too short.
     async fn bytes(
         &self,
         pack: &PackRecord,
@@ -23,12 +23,12 @@ pub trait PackSource: Send + Sync {
         attempt: PackReadCachePolicy,
     ) -> Result<Option<Bytes>, TieringError>;
 
-    /// The block, if the bytes hash to the name.
+    /// Returns the block if `bytes` hash to the multihash `name`.
     async fn verify(&self, name: Multihash, bytes: Bytes) -> Option<Block> {
         Block::verify(name, bytes).ok()
     }
 
-    /// Takes a read index, and waits until it is applied here.
+    /// Gets a Raft read index, and waits until the local catalog has applied it.
     async fn catch_up(&self) -> Result<(), TieringError>;
 }
 
@@ -41,7 +41,7 @@ pub enum PackReadCachePolicy {
     Again,
 }
 
-/// The block from its pack, hashed. `None` if the block is in no pack: it is queued or absent.
+/// Reads a block from its pack, and verifies its hash. `None` if the block is in no pack: it is queued or absent.
 ///
 /// # Errors
 /// The bucket failed, or the pack is damaged. A peer may still have a copy.
@@ -61,7 +61,7 @@ pub async fn read(
         {
             return Ok(Some(block));
         }
-        // The block may have moved, and its old pack may be gone.
+        // Catch up before retrying: the block may have been repacked, and its old pack deleted.
         source.catch_up().await?;
         if attempt == PackReadCachePolicy::Again && rows.located(&name)?.is_some_and(|now| now.pack.id == pack.id) {
             tiering_state.suspect(pack.id);

@@ -1,6 +1,7 @@
 //! A member without a limit on its local bytes fetches the packed blocks that it lacks, as after a join or a restore.
 //!
-//! A first walk through the packs counts, and a second walk fetches. The copies are the only lasting state.
+//! A first pass over the packs counts the missing bytes, and a second pass fetches the blocks. No progress is persisted
+//! apart from the fetched copies.
 //!
 //! If fetching would leave less free space than 1 GiB plus an eighth of the missing bytes, the member fetches nothing
 //! and reports the problem.
@@ -18,18 +19,18 @@ use crate::tiering::tiering_context::{IDLE, PauseBeats, TieringTaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct LocalStoreRefiller {
-    /// The end of the last count, and the time until the next one.
+    /// When the missing bytes were last counted, and the interval until the next count.
     counted: Option<(Duration, Duration)>,
-    /// The bytes that the second walk has yet to fetch.
+    /// The number of missing bytes that have yet to be fetched.
     wanted: u64,
-    /// The position of the second walk.
+    /// The id of the last pack that the fetching pass has handled.
     after: CommandPosition,
-    /// The adopted epochs at the last count.
+    /// The number of adopted epochs when the missing bytes were last counted. An adoption triggers a new count.
     adopted: usize,
 }
 
 impl LocalStoreRefiller {
-    /// Fetches the blocks of one pack.
+    /// Counts the missing bytes if that is due, and fetches the missing blocks of the next pack.
     pub(crate) async fn round(&mut self, round: &TieringTaskRound<'_>) -> Result<PauseBeats, TieringError> {
         let is_due = self.counted.is_none_or(|(at, rest)| round.has_passed(Some(at), rest));
         let is_outdated = round.work.tiering_state.current_lacking_bytes(round.host.rows()).is_none();
@@ -39,7 +40,7 @@ impl LocalStoreRefiller {
         if self.wanted == 0 {
             return Ok(IDLE);
         }
-        // Nothing would evict these copies from a full disk.
+        // Refuse to fill the disk: without `local_bytes`, nothing would evict these copies again.
         if round.member.free_bytes().await.is_some_and(|free| free < self.wanted + self.wanted / 8 + SPARE_BYTES) {
             return Err(TieringError::Local(
                 "not enough space for all packed blocks: enlarge the disk, or set `local_bytes`".into(),
@@ -62,7 +63,8 @@ impl LocalStoreRefiller {
         if let Some(bytes) = &mut *round.work.tiering_state.lacking_bytes.lock() {
             *bytes = bytes.saturating_sub(gained);
         }
-        // An archived pack mustn't keep the walk from the others.
+        // Skip a pack that the bucket refuses to read, such as an archived one, so that it doesn't block the later
+        // packs.
         let is_refused = matches!(&fetched, Err(TieringError::Bucket(error)) if error.kind() == ErrorKind::Refused);
         if fetched.is_ok() || is_refused && round.prefix().await?.check_marker().await.is_ok() {
             self.after = pack.id;
@@ -72,7 +74,8 @@ impl LocalStoreRefiller {
 
     async fn count(&mut self, round: &TieringTaskRound<'_>) -> Result<(), TieringError> {
         if self.counted.is_none() {
-            // A snapshot includes no payloads of packed blocks.
+            // Catch up before the first count: that may install a snapshot, which adds packed blocks without their
+            // payloads.
             round.member.catch_up().await?;
         }
         let snapshots = round.host.rows().installed_snapshots();
@@ -93,7 +96,7 @@ impl LocalStoreRefiller {
         *round.work.tiering_state.lacking_bytes.lock() = Some(all);
         round.work.tiering_state.counted_snapshots.store(snapshots, Ordering::SeqCst);
         let now = round.host.now();
-        // The upper limit guards against a clock jump.
+        // Spend about 1% of the time on counting. The upper limit on the pause guards against a clock jump.
         let rest = (100 * now.saturating_sub(begun)).min(REST_MAX).max(round.policy.beat * RECOUNT_BEATS);
         let after = if self.wanted == 0 { CommandPosition::ZERO } else { self.after };
         *self = Self { counted: Some((now, rest)), wanted, after, adopted: round.tier.adopted.len() };
@@ -101,12 +104,13 @@ impl LocalStoreRefiller {
     }
 }
 
-/// The leader heals damaged packs, and a takeover copies nothing before its adoption.
+/// Whether the pack's blocks should be fetched. Damaged packs are left for the leader to repair, and inherited packs
+/// aren't copied until `bucket adopt`.
 fn is_wanted(round: &TieringTaskRound<'_>, pack: &PackRecord) -> bool {
     !pack.is_damaged && !round.tier.borrows(pack)
 }
 
-/// The bytes of a pack's blocks without a local copy. The empty block counts as one byte.
+/// Sums the sizes of the pack's blocks that have no local copy. The empty block counts as one byte.
 async fn lacking(round: &TieringTaskRound<'_>, id: CommandPosition) -> Result<u64, TieringError> {
     let mut after = None;
     let mut bytes = 0;

@@ -1,7 +1,7 @@
 //! The catalog's record that the cluster was replaced. It outlasts restarts, and reaches members without bucket access.
 //!
-//! The record names an attachment and an epoch. So it applies to no cluster that a restore, a takeover or a forced recovery
-//! creates from this catalog, whichever release does that.
+//! The record contains the bucket attachment's id and the epoch. So it applies to no cluster that a restore, a takeover
+//! or a forced recovery creates from this catalog, whichever release does that.
 //!
 //! It is the reference `blockraft/replaced`. Only a successful check that began after the record was read deletes it.
 
@@ -12,7 +12,7 @@ use blockraft_catalog::{
 
 use crate::tiering::host::TieringCatalog;
 
-/// The reference in one state of the catalog.
+/// The value of the `blockraft/replaced` reference as read from the catalog; `None` if it isn't set.
 pub(crate) struct ReplacementMarker(Option<ReferenceTarget>);
 
 impl ReplacementMarker {

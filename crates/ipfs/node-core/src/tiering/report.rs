@@ -15,7 +15,8 @@ use crate::tiering::tiering_context::{IDLE, PauseBeats, TieringTaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct StatusReporter {
-    /// The command (`BucketTier::since`) for which a probe with every kind of request has succeeded.
+    /// The value of `BucketTier::since` when a full probe (put, get, list and delete) last succeeded. A new value
+    /// requires a new full probe.
     proved: Option<CommandPosition>,
     /// When the bucket was last probed, and the failure of that probe.
     tried: Option<(Duration, Option<String>)>,
@@ -56,7 +57,7 @@ impl StatusReporter {
         Ok(if tier.phase == TierPhase::Attached { IDLE } else { 1 })
     }
 
-    /// Checks the copied prefix once for each command that asks for reports, and reports the result.
+    /// During a bucket move, checks the copied prefix and reports the result, unless this member has already reported.
     async fn report_copy(
         &mut self,
         round: &TieringTaskRound<'_>,
@@ -139,7 +140,7 @@ const REPLACED: &str = "this cluster was replaced, and refuses writes. A new che
 
 const MOVING: &str = "uploads pause until `blockraft bucket move` succeeds, or `bucket attach` cancels it";
 
-/// The beats between two checks of the marker: half a minute by default.
+/// The number of beats between two checks that the prefix's marker exists: half a minute by default.
 const CHECK_BEATS: u32 = 300;
 
 /// The beats between two probes of a failing bucket.

@@ -7,15 +7,15 @@
 //! Timestamps never decrease, and future-dated points don't expire until real time catches up, although a purge can
 //! remove them. `bucket status` reports a timestamp that is more than five minutes ahead.
 
-/// Accepts a forward jump of the clock only after the restore period, when all points from before the jump are
-/// certainly old.
+/// The clock for expiring restore points. It accepts a forward jump only after a full restore period, when all points
+/// from before the jump are certainly old enough to expire.
 #[derive(Debug)]
 pub(crate) struct RetentionClock {
-    /// The last reading, in seconds since 1970.
+    /// The last reading of the system clock, in seconds since 1970.
     read: u64,
-    /// The time without the jumps that haven't been accepted yet.
+    /// The trusted time: the system time without the forward jumps that haven't been accepted yet.
     believed: u64,
-    /// The seconds since the first of those jumps.
+    /// The number of seconds since the first clock jump that hasn't been accepted yet.
     doubted_for: u64,
 }
 

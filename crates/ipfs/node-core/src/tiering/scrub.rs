@@ -16,17 +16,17 @@ use crate::tiering::tiering_context::{IDLE, PauseBeats, TieringTaskRound};
 
 #[derive(Debug, Default)]
 pub(crate) struct Scrubber {
-    /// The position of the walk that fills `due`; zero between walks.
+    /// The id of the last pack seen by the scan that fills `due`; zero between scans.
     after: CommandPosition,
-    /// The packs that have waited longest, by the time of their last check. That time is in the catalog, so a new
+    /// The packs that are due for a scrub, ordered by the time of their last one. That time is in the catalog, so a new
     /// leader continues in the same order.
     due: BTreeSet<(u64, CommandPosition)>,
-    /// The time of the oldest check that the walk has found.
+    /// The earliest last-scrub time among the packs that the current scan has seen.
     oldest: Option<u64>,
 }
 
 impl Scrubber {
-    /// Looks through a page of packs, or checks the pack that has waited longest.
+    /// Scans a page of pack records for packs that are due, or scrubs the pack that has waited longest.
     pub(crate) async fn round(&mut self, round: &TieringTaskRound<'_>) -> Result<PauseBeats, TieringError> {
         let Some(interval) = round.policy.scrub_interval else { return Ok(IDLE) };
         let is_old = |pack: &PackRecord| round.has_passed(Some(Duration::from_secs(pack.checked)), interval);
@@ -78,5 +78,5 @@ async fn is_whole(round: &TieringTaskRound<'_>, id: CommandPosition) -> Result<b
     }
 }
 
-/// The packs that are checked between two walks.
+/// The maximum number of packs that are scrubbed before the pack records are scanned again.
 const DUE_MAX: usize = 10_000;

@@ -1,7 +1,7 @@
 //! The leader compares the bucket with the catalog: it marks missing packs, and removes objects without a record.
 //!
-//! An object without a record waits for the deletion delay, counted from when this process first listed it. Only a
-//! purge deletes it immediately.
+//! An object without a record waits for the removal delay, counted from when this process first listed it. Only a purge
+//! deletes it immediately.
 //!
 //! After a forced recovery, eviction waits until the recorded packs have been compared with the bucket, and unrecorded
 //! and unfinished packs have been searched for missing blocks. Those packs are kept until the epoch's first checkpoint.
@@ -39,7 +39,7 @@ pub(crate) struct BucketSweeper {
 /// Why the bucket is swept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SweepReason {
-    /// A periodic sweep. No object is removed while a pack needs healing: an operator may find the last copy of a block
+    /// A periodic sweep. No object is removed while a pack is damaged: an operator may find the last copy of a block
     /// there.
     Time,
     /// A sweep for a purge. Orphans don't wait for the removal delay.
@@ -63,13 +63,14 @@ impl BucketSweeper {
     }
 }
 
-/// Whether a checkpoint of the present epoch proves that the cluster needs no unrecorded object of an earlier epoch.
+/// Whether the current epoch has published a checkpoint. That proves that the cluster needs no unrecorded object of an
+/// earlier epoch.
 pub(crate) fn has_checkpoint(tier: &BucketTier) -> bool {
     tier.published().any(|checkpoint| checkpoint.epoch == tier.epoch)
 }
 
-/// Whether the pack may hold the only copy of a queued block: its upload may have ended in the history before a forced
-/// recovery, without this catalog.
+/// Whether the pack may contain the only copy of a queued block: its upload may have finished before a forced recovery,
+/// in log entries that this catalog never applied.
 pub(crate) fn may_have_unplaced_blocks(tier: &BucketTier, pack: &PackRecord) -> bool {
     let lacks_locations = pack.state == PackState::Open || pack.dead_since == Some(pack.id);
     lacks_locations && pack.epoch != tier.epoch && !has_checkpoint(tier)
@@ -81,7 +82,8 @@ pub(crate) async fn sweep(round: &TieringTaskRound<'_>, cause: SweepReason) -> R
     prefix.update_notices(&round.tier).await?;
     let mut packs = prefix.list(PACKS, |name| PackId::parse(name.strip_suffix(".car")?)).await?;
     let mut indexes = prefix.list(INDEXES, PackId::parse).await?;
-    // The records are read after the listing, and no earlier than the state of the round.
+    // Compare the listing with the pack records. They are read after the listing, and reflect at least the position
+    // `round.seen`.
     let mut after = CommandPosition::ZERO;
     let mut unfinished = BTreeMap::new();
     loop {
@@ -89,8 +91,9 @@ pub(crate) async fn sweep(round: &TieringTaskRound<'_>, cause: SweepReason) -> R
         let Some(last) = page.last() else { break };
         after = last.id;
         for pack in &page {
-            // A takeover may have chosen another copy of a block than the one that the original kept, and an
-            // outdated mirror may have a block only in a pack that was repacked since.
+            // Also search packs with superseded copies for missing blocks. A takeover may have chosen a different copy
+            // of a block than the original cluster kept, and an outdated mirror of the bucket may have a block only in
+            // a pack that was repacked since.
             let has_spares = (is_inherited(&round.tier, pack) || pack.live.blocks == 0) && pack.dead_since.is_some();
             if has_spares || may_have_unplaced_blocks(&round.tier, pack) {
                 unfinished.extend(indexes.get_key_value(&object_of(pack)).map(|(object, length)| (*object, *length)));
@@ -119,13 +122,14 @@ pub(crate) async fn sweep(round: &TieringTaskRound<'_>, cause: SweepReason) -> R
     }
     let is_orphan = |object: &PackId| {
         let (epoch, id) = origin_of(*object);
-        // A later pack may have a record that this member has yet to apply.
+        // A pack after `round.seen` isn't an orphan: it may have a record that this member has yet to apply.
         if epoch == round.tier.epoch { id <= round.seen } else { round.tier.owns(epoch) }
     };
     let packs = packs.into_keys().filter(is_orphan).map(PackId::pack_key);
     let orphans = packs.chain(indexes.into_keys().filter(is_orphan).map(PackId::index_key)).collect();
     match remove_orphans(round, &prefix, orphans, cause).await {
-        // The check of the prefix reports this, and repeating the sweep wouldn't help.
+        // Ignore a prefix that is shared with a second cluster: the ownership check reports it, and repeating the sweep
+        // wouldn't help.
         Err(TieringError::Shared { .. }) if cause == SweepReason::Time => Ok(()),
         removed => removed,
     }
@@ -173,8 +177,8 @@ fn is_inherited(tier: &BucketTier, pack: &PackRecord) -> bool {
     tier.holder().is_some() && pack.epoch != tier.epoch
 }
 
-/// Reads the copies that a takeover has preferred to those in `spare`, and marks their packs if they are damaged. The
-/// original may have made the spare to heal them.
+/// For each block in the unrecorded pack `spare`, verifies the copy that a takeover chose instead, and marks that
+/// copy's pack if it is damaged. The original cluster may have written `spare` to repair that damage.
 async fn check_chosen_copies(
     round: &TieringTaskRound<'_>,
     prefix: &BucketPrefix,
@@ -217,25 +221,27 @@ async fn confirm_missing(
     Ok(())
 }
 
-/// Whether the name of a manifest or a chunk belongs to a checkpoint that has no record and never will.
+/// Whether the manifest or chunk `name` belongs to a checkpoint that the catalog doesn't record, and never will.
 fn is_stale(tier: &BucketTier, subfolder: &str, name: &str) -> bool {
     let Some(id) = name.split('.').next().and_then(manifest::parse_id) else { return false };
     let Some(ClusterHistoryEpoch(epoch)) = epoch_of(&id) else { return false };
-    // Points and layers outlast the records of their checkpoints. Those of the present epoch expire.
+    // Restore points and catalog chunks can outlive the record of their checkpoint, so they aren't stale. Those of the
+    // current epoch are removed when they expire.
     let has_layers = tier.history.is_some() && tier.checkpoints.iter().any(|it| it.epoch == ClusterHistoryEpoch(epoch));
     let expires = tier.history.is_some() && ClusterHistoryEpoch(epoch) == tier.epoch;
     if subfolder != MANIFESTS && expires || subfolder == CATALOGS && has_layers {
         return false;
     }
-    // Ids sort by time.
+    // Ids sort by time. A later id in this epoch may belong to a checkpoint that this member hasn't applied yet.
     let is_begun = ClusterHistoryEpoch(epoch) != tier.epoch || id <= manifest::id(tier.checkpoint_time, epoch);
     tier.owns(ClusterHistoryEpoch(epoch))
         && is_begun
         && tier.checkpoints.iter().all(|checkpoint| checkpoint_id(checkpoint) != id)
 }
 
-/// Repacks blocks out of packs in which the catalog doesn't locate them: the blocks of damaged packs, and queued
-/// blocks, whose copies a full follower may have dropped before its forced recovery.
+/// Searches the packs in `indexes` for blocks that lack an intact pack, and uploads them in new packs. These are the
+/// blocks of damaged packs, and queued blocks, whose copies a follower with a full disk may have dropped before its
+/// forced recovery.
 async fn rescue(
     round: &TieringTaskRound<'_>,
     prefix: &BucketPrefix,
@@ -273,8 +279,8 @@ async fn rescue(
     Ok(())
 }
 
-/// The time between two sweeps: six hours by default.
+/// The number of beats between two sweeps: six hours by default.
 const SWEEP_BEATS: u32 = 216_000;
 
-/// The time between two sweeps while a pack is damaged: ten minutes by default.
+/// The number of beats between two sweeps while a pack is damaged: ten minutes by default.
 const DAMAGED_BEATS: u32 = 6_000;

@@ -35,16 +35,17 @@ use crate::tiering::prefix::{BucketPrefix, CALL, PROBES, epoch_of, origin_of};
 /// How long a takeover waits for a sign that the original cluster is still running.
 #[derive(Clone, Copy, Debug)]
 pub struct BucketTakeoverWait {
-    /// How long to wait after writing each call object. Members look for one every 300
+    /// How long to wait for a running member to delete the takeover's probe object. Members look for it every 300
     /// [beats](crate::tiering::TieringPolicy::beat).
     pub time: Duration,
-    /// Waits.
+    /// The function that sleeps for a given duration.
     pub sleep: fn(Duration) -> BoxFuture<'static, ()>,
 }
 
 impl BucketPrefix {
     /// Makes this prefix's marker the only one, so that no other cluster writes or deletes here. From then on, the
-    /// prefix keeps a copy of each block of the checkpoint or point `id`. Returns the change for the new catalog.
+    /// prefix keeps a copy of each block of the checkpoint or point `id`. Returns the change that records the takeover
+    /// in the new cluster's catalog.
     ///
     /// # Errors
     /// [`TieringError::InUse`] if another cluster shows a sign of life. That cluster keeps the prefix.
@@ -59,21 +60,22 @@ impl BucketPrefix {
             return Err(TieringError::InUse { prefix: self.name.clone() });
         }
         self.check_manifest(id).await?;
-        // The put precedes the listing: of two takeovers, at least one sees and removes the other's marker.
+        // Write this marker before listing the others, so that of two concurrent takeovers at least one sees and
+        // removes the other's marker.
         self.mark().await?;
         let holders = self.names(HOLDERS).await?.into_iter().map(|name| format!("{HOLDERS}/{name}"));
         for marker in holders.chain([CLUSTER_MARKER.to_owned()]).filter(|marker| *marker != self.marker) {
             self.delete_signal(&marker).await?;
         }
-        // A manifest is deleted before its packs. So if the manifest exists, no DELETE in flight can remove the last
-        // copy of a block.
+        // Check the manifest again. A manifest is deleted before its packs, so if it still exists, no DELETE in flight
+        // can remove the last copy of a block.
         self.check_manifest(id).await?;
         self.check_marker().await?;
         self.note_fork(id, epoch).await?;
         self.succession(epoch).await
     }
 
-    /// Deletes the marker of the cluster that took this prefix over, so that its original can attach again.
+    /// Deletes the marker of the cluster that took this prefix over, so that the original cluster can attach it again.
     ///
     /// # Errors
     /// That cluster still runs, may have deleted objects of the original, or has saved a state and `accepts_loss` is false.
@@ -96,7 +98,7 @@ impl BucketPrefix {
         }
         let mut states = self.list(MANIFESTS, manifest::parse_id).await?;
         states.extend(self.list(POINTS, manifest::parse_id).await?);
-        // A forced recovery of the new cluster keeps its marker, under another epoch.
+        // Collect all epochs of the new cluster: after a forced recovery, it has the same marker but another epoch.
         let mut forks = origins(self.list(FORKS, parse_fork).await?.into_keys());
         let origin = forks.remove(&epoch.0);
         let mut epochs = vec![epoch];
@@ -106,7 +108,8 @@ impl BucketPrefix {
             epochs.push(ClusterHistoryEpoch(next));
         }
         let has_saved = states.keys().any(|id| is_of(&epochs, id));
-        // There is no notice if an earlier release made the takeover, or if the takeover failed early.
+        // The state that was taken over must still exist. There is no fork notice if an earlier release made the
+        // takeover, or if it failed early; then require that the new cluster has saved nothing.
         let mut is_intact = origin.map_or(!has_saved, |id| states.contains_key(&id));
         for epoch in epochs {
             is_intact &= !self.has_adopted(epoch).await?;
@@ -126,19 +129,21 @@ impl BucketPrefix {
         self.delete_unmarked(&format!("{HOLDERS}/{holder}")).await
     }
 
-    /// Whether a takeover began `epoch`. It has checked for running members, and removed their marker.
+    /// Whether `epoch` began with a takeover, which has already checked for running members of the old cluster and
+    /// removed their marker.
     #[must_use]
     pub fn was_taken_over_in(&self, epoch: ClusterHistoryEpoch) -> bool {
         self.marker.strip_prefix(HOLDERS).and_then(|name| epoch_of(name.trim_start_matches('/'))) == Some(epoch)
     }
 
-    /// The change that begins `epoch` after all epochs and times in the prefix.
+    /// Builds the `TakeOver` change that begins `epoch`, with the earlier epochs and the latest timestamp found in the
+    /// prefix.
     async fn succession(&self, epoch: ClusterHistoryEpoch) -> Result<TieringChange, TieringError> {
         let of_pack = |name: &str| {
             let (epoch, id) = origin_of(PackId::parse(name.strip_suffix(".car")?)?);
             (id.index().0 < ENTRIES_MAX).then_some(epoch)
         };
-        // Chunks precede their manifest, which may still be under way.
+        // List chunks rather than manifests: chunks are uploaded first, and their manifest may still be in flight.
         let ids = self.list(CATALOGS, |name| manifest::parse_id(name.split('.').next()?)).await?;
         let mut epochs: BTreeSet<ClusterHistoryEpoch> = self.list(PACKS, of_pack).await?.into_keys().collect();
         epochs.extend(ids.keys().filter_map(|id| epoch_of(id)));
@@ -152,7 +157,7 @@ impl BucketPrefix {
         })
     }
 
-    /// Writes a call object, and returns whether a member deletes it in time.
+    /// Writes a probe object, and returns whether a running member deletes it in time.
     async fn has_response(&self, BucketTakeoverWait { time, sleep }: BucketTakeoverWait) -> Result<bool, TieringError> {
         if time.is_zero() {
             return Ok(false);
@@ -181,18 +186,19 @@ impl BucketPrefix {
     }
 }
 
-/// The time in an id, found bit by bit: ids sort by time.
+/// Extracts the timestamp from a manifest id by binary search, which works because ids sort by time.
 fn time_of(id: &str) -> u64 {
     let bits = (0..TIME_BITS).rev().map(|bit| 1 << bit);
     bits.fold(0, |time, bit| if manifest::id(time | bit, 0).as_str() <= id { time | bit } else { time })
 }
 
-/// Enough bits for the seconds up to a year with four digits.
+/// The number of bits in a manifest's timestamp: enough for the seconds from 1970 up to a year with four digits.
 const TIME_BITS: u32 = 37;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// No log gets this long. The random name of a backup's pack rarely looks like a smaller log position.
+/// An upper limit for log indexes. It tells a cluster's packs, whose names contain a log position, from a backup's
+/// packs, whose random names rarely decode to a smaller index.
 const ENTRIES_MAX: u64 = 1 << 40;
 
 const EPOCHS_MAX: usize = 1_024;

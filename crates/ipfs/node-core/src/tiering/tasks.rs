@@ -30,10 +30,10 @@ use crate::tiering::tiering_state::TieringState;
 use crate::tiering::upload::PackUploader;
 use crate::tiering::{checkpoint, purge};
 
-/// The work of one member on the cluster's bucket. Without a bucket, the tasks only poll the catalog.
+/// One member's background tasks for the cluster's bucket. Without a bucket, the tasks only poll the catalog.
 pub struct TieringTasks(TieringContext);
 
-/// One round of a task with the state `S`.
+/// The function that runs one round (iteration) of a task with the state `S`, and returns the pause until the next.
 type TaskStep<S> = for<'a> fn(&'a mut S, &'a TieringTaskRound<'a>) -> BoxFuture<'a, Result<PauseBeats, TieringError>>;
 
 impl TieringTasks {
@@ -58,7 +58,7 @@ impl TieringTasks {
     pub async fn serve(&self) {
         let in_use = &[TierPhase::Probing, TierPhase::Attached, TierPhase::Detaching];
         let reports = self.repeat("reporting", in_use, |state: &mut StatusReporter, round| state.round(round).boxed());
-        // These share one task, so that no eviction runs while blocks are being fetched back.
+        // Fetching and eviction share one task, so that no eviction runs while blocks are being fetched back.
         let copies = self.repeat(
             "keeping copies",
             &[TierPhase::Attached, TierPhase::Detaching],
@@ -67,7 +67,7 @@ impl TieringTasks {
                 .phase
             {
                 TierPhase::Detaching => fetcher.round(round).boxed(),
-                // This cluster was replaced, and its successor may delete the packs.
+                // Neither evict nor fetch: this cluster was replaced, and its successor may delete the packs.
                 _ if round.work.tiering_state.replaced_in() == Some(round.tier.id) => ready(Ok(IDLE)).boxed(),
                 _ if round.policy.local_bytes.is_none() => refiller.round(round).boxed(),
                 _ => {
@@ -87,7 +87,8 @@ impl TieringTasks {
         let member = &self.0.member;
         let phases = &[TierPhase::Attached, TierPhase::Detaching];
         let has_bucket = || matches!(self.0.round(phases), Ok(Some(_)));
-        // After a crash, the catalog may not have applied the attachment yet.
+        // Catch up before concluding that there is no bucket: after a crash, the catalog may not have applied the
+        // attach command yet.
         while !has_bucket() && member.catch_up().await.is_err() {
             member.sleep(member.policy().beat).await;
         }
@@ -115,19 +116,19 @@ impl TieringTasks {
         }
     }
 
-    /// After a crash or downtime, the catalog may lack the record, or name a bucket that the cluster has left. So the
-    /// member catches up first, and only then starts the timeout for the bucket's response.
+    /// Catches up with the log, and only then checks who owns the prefix, with a timeout. After a crash or downtime,
+    /// the catalog may lack the replacement record, or refer to a bucket that the cluster no longer uses.
     async fn catch_up_and_check(&self) -> Result<(), TieringError> {
         let member = &self.0.member;
         member.catch_up().await?;
         let Some(round) = self.0.round(&[TierPhase::Attached, TierPhase::Detaching])? else { return Ok(()) };
-        // A check that has found an unknown state waits for a leader, and that wait must not be mistaken for an
-        // unresponsive bucket.
+        // After the timeout, also confirm that there is a leader. A check that has found an unknown checkpoint waits
+        // for one, and that wait must not be mistaken for an unresponsive bucket.
         let timeout = member.sleep(TieringState::FIRST_CHECK_TIMEOUT).then(|()| member.catch_up());
         let result = select(pin!(round.check_prefix()), timeout).await.factor_first().0;
         match result {
             Err(TieringError::Cluster(_) | TieringError::Outdated) => result,
-            // The watcher reports a failure of the bucket.
+            // Ignore bucket failures here: `PrefixOwnershipWatcher` reports them.
             _ => Ok(()),
         }
     }
@@ -136,7 +137,8 @@ impl TieringTasks {
     pub async fn lead(&self) {
         let member = &self.0.member;
         let attached = &[TierPhase::Attached];
-        // A catalog from before a forced recovery would take the objects of the lost members for its own.
+        // Catch up first: a catalog that hasn't applied a forced recovery yet would mistake the lost members' objects
+        // for its own.
         while !matches!(self.0.round(&[TierPhase::Attached, TierPhase::Detaching]), Ok(Some(_)))
             || member.catch_up().await.is_err()
         {
@@ -197,7 +199,8 @@ impl fmt::Debug for TieringTasks {
     }
 }
 
-/// Ends the wait of writes when the member stops, so that they fail at once.
+/// When dropped as the member stops, wakes the writes that wait for the first ownership check, so that they fail at
+/// once.
 struct StopNotificationGuard<'a>(&'a KnownPrefixOwnership);
 
 impl Drop for StopNotificationGuard<'_> {

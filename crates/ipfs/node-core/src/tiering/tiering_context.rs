@@ -27,7 +27,7 @@ pub(crate) struct TieringContext {
     pub(crate) fetched_back: Mutex<Option<CommandPosition>>,
 }
 
-/// One round of a task, with the state at the start of the round.
+/// The context for one round (iteration) of a tiering task, with the bucket's record and the settings as of its start.
 pub(crate) struct TieringTaskRound<'a> {
     pub(crate) work: &'a TieringContext,
     pub(crate) member: &'a dyn TieringMember,
@@ -38,14 +38,15 @@ pub(crate) struct TieringTaskRound<'a> {
     pub(crate) policy: TieringPolicy,
 }
 
-/// The beats until the next round of a task.
+/// How long a task pauses before its next round, in multiples of `TieringPolicy::beat`.
 pub(crate) type PauseBeats = u32;
 
 /// The pause of a task that only polls the catalog.
 pub(crate) const IDLE: PauseBeats = 10;
 
 impl TieringContext {
-    /// `None` unless the bucket is in one of the phases.
+    /// Creates the context for a task's next round; `None` if the bucket isn't in one of `phases`, or the task has to
+    /// pause.
     pub(crate) fn round(&self, phases: &[TierPhase]) -> Result<Option<TieringTaskRound<'_>>, TieringError> {
         let member = &*self.member;
         let found = self.member.rows().tier()?;
@@ -74,7 +75,8 @@ impl TieringTaskRound<'_> {
         if self.host.rows().is_suspect()? { Err(TieringError::Local(cause.to_owned())) } else { Ok(()) }
     }
 
-    /// The current record of the bucket, and the catalog position at which it was read.
+    /// Reads the bucket's current catalog record, and the position of that read. Fails if the attachment or its phase
+    /// has changed since the round began.
     pub(crate) fn tier_now(&self) -> Result<(BucketTier, CommandPosition), TieringError> {
         let found = self.host.rows().tier()?;
         let tier = found.value.filter(|tier| tier.id == self.tier.id && tier.phase == self.tier.phase);

@@ -16,17 +16,18 @@ use crate::tiering::ownership::KnownPrefixOwnership;
 use crate::tiering::policy::{TieringPolicy, disk_bytes_for};
 use crate::tiering::promotion_queue::PromotionQueue;
 
-/// A member's local bytes and present failures.
+/// A member's in-memory tiering state, such as the size of its local copies and the current failures of its tasks.
 #[derive(Debug, Default)]
 pub struct TieringState {
-    /// The bytes of the last measurement, and all bytes stored since that measurement began.
+    /// The size of the local copies at the last measurement, plus all bytes stored since that measurement began.
     local_bytes: AtomicU64,
     evicted_bytes: AtomicU64,
-    /// When a pack last freed space, in milliseconds since 1970.
+    /// When blocks were last packed or evicted, in milliseconds since 1970.
     moved_at: AtomicU64,
     has_failed: AtomicBool,
     pub(crate) lacking_bytes: Mutex<Option<u64>>,
-    /// The catalog's installed snapshots when that count began. Set after the count.
+    /// The number of snapshots that the catalog had installed when the count of `lacking_bytes` began. Set after that
+    /// count.
     pub(crate) counted_snapshots: AtomicU64,
     pub(crate) oldest_check: Mutex<Option<u64>>,
     pub(crate) access_times: Mutex<AccessTimes>,
@@ -38,22 +39,24 @@ pub struct TieringState {
 
 impl TieringState {
     /// How long writes wait for the first check of the bucket. A cluster that starts during a bucket outage must still
-    /// accept them.
+    /// accept writes.
     pub const FIRST_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 
-    /// Notes that a client reads a block, while `applied` is the last applied entry. The block's copy then stays longer.
+    /// Notes that a client reads a block, while `applied` is the last applied entry. The block's local copy is then
+    /// evicted later.
     pub fn note_read(&self, name: &Multihash, applied: LogIndex) {
         self.access_times.lock().note_read(name, applied);
     }
 
-    /// Offers a block from a pack for a local copy. Only a block with a [noted read](Self::note_read) is taken.
+    /// Queues a block that was read from a pack for local caching, but only if it has a recent [noted
+    /// read](Self::note_read).
     pub fn offer(&self, block: &Block) {
         if self.access_times.lock().is_recent(block.multihash()) {
             self.promotion_queue.add(block);
         }
     }
 
-    /// Counts a stored copy.
+    /// Adds a newly stored copy of `length` bytes to the local disk usage.
     pub fn stored(&self, length: u32) {
         self.local_bytes.fetch_add(disk_bytes_for(length), Ordering::Relaxed);
     }
@@ -78,15 +81,16 @@ impl TieringState {
         *self.lacking_bytes.lock()
     }
 
-    /// As [`lacking_bytes`](Self::lacking_bytes), but `None` from a snapshot until the next count. Only a snapshot adds
-    /// packed blocks to the catalog without their copies.
+    /// As [`lacking_bytes`](Self::lacking_bytes), but `None` if a snapshot was installed since the last count. Only a
+    /// snapshot adds packed blocks to the catalog without their copies.
     #[must_use]
     pub fn current_lacking_bytes(&self, rows: &TieringCatalog) -> Option<u64> {
         let is_current = self.counted_snapshots.load(Ordering::SeqCst) == rows.installed_snapshots();
         self.lacking_bytes().filter(|_| is_current)
     }
 
-    /// The oldest check of a pack in seconds since 1970, as this member last saw it while it led.
+    /// When the least recently scrubbed pack was last scrubbed, in seconds since 1970, as this member last saw it as
+    /// the leader.
     #[must_use]
     pub fn oldest_check(&self) -> Option<u64> {
         *self.oldest_check.lock()
@@ -98,14 +102,15 @@ impl TieringState {
         policy.is_crowded_by(self.local_bytes())
     }
 
-    /// Whether a put should wait a moment: the local capacity is nearly used up, and packs keep freeing space.
+    /// Whether a put should wait a moment: the local capacity is nearly used up, but recent uploads or evictions
+    /// suggest that space will be freed soon.
     #[must_use]
     pub fn should_delay_put(&self, policy: &TieringPolicy, now: Duration) -> bool {
         let since = now.abs_diff(Duration::from_millis(self.moved_at.load(Ordering::Relaxed)));
         self.is_nearly_full(policy) && since < policy.beat * MOVING_BEATS
     }
 
-    /// Notes a pack that was found missing or wrong. The next report marks the pack.
+    /// Notes a pack that was found missing or corrupt. The reporting task then marks it as damaged in the catalog.
     pub fn suspect(&self, pack: CommandPosition) {
         let mut suspects = self.suspects.lock();
         if suspects.len() < SUSPECTS_MAX {
@@ -131,14 +136,16 @@ impl TieringState {
         self.ownership.replaced_in()
     }
 
-    /// Waits for the member's first attempt to find out whether it was [replaced](Self::replaced_in). `None` afterwards.
+    /// Returns a future that waits for the member's first attempt to find out whether the cluster was
+    /// [replaced](Self::replaced_in); `None` once that attempt has ended.
     #[must_use]
     pub fn first_check(&self) -> Option<impl Future<Output = ()>> {
         (!self.ownership.has_started()).then(|| Box::pin(self.ownership.started()))
     }
 
-    /// Waits until [`replaced_in`](Self::replaced_in) is reliable: the member has caught up with what the cluster
-    /// recorded, and has then checked the bucket or found it unreachable. `None` afterwards.
+    /// Returns a future that waits until [`replaced_in`](Self::replaced_in) is reliable: the member has caught up with
+    /// what the cluster recorded, and has then checked the bucket or found it unreachable. Returns `None` once that has
+    /// happened.
     #[must_use]
     pub fn first_result(&self) -> Option<impl Future<Output = ()>> {
         (!self.ownership.is_informed()).then(|| Box::pin(self.ownership.informed()))
@@ -152,13 +159,14 @@ impl TieringState {
         self.ownership.read_record(rows)
     }
 
-    /// The failure of a task that hasn't succeeded since.
+    /// The error message of a task that has failed and not succeeded since, if there is one.
     #[must_use]
     pub fn failure(&self) -> Option<String> {
         self.failures.lock().first_key_value().map(|(task, failure)| format!("{task}: {failure}"))
     }
 
-    /// Replaces the `counted` bytes with their measurement, in one step: no reader sees the sum of both.
+    /// Replaces the earlier estimate `counted` of the local disk usage with the measured `bytes`. This is one atomic
+    /// step, so no reader sees the sum of both.
     pub(crate) fn measured(&self, counted: u64, bytes: u64) {
         self.local_bytes.fetch_add(bytes.wrapping_sub(counted), Ordering::Relaxed);
     }

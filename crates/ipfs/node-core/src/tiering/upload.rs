@@ -1,4 +1,5 @@
-//! The path of one pack into the bucket.
+//! Uploads one pack to the bucket: reserves its record, writes and verifies the object, and records the locations of
+//! its blocks.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use crate::tiering::host::TieringHost;
 use crate::tiering::policy::TieringPolicy;
 use crate::tiering::prefix::{BucketPrefix, object_of};
 
-/// Stores packs, and knows the packs that are under way.
+/// Uploads packs, and tracks which uploads are in progress.
 #[derive(Debug, Default)]
 pub struct PackUploader {
     nonces: Arc<Mutex<BTreeSet<u32>>>,
@@ -43,14 +44,15 @@ pub(crate) struct ReservedPack {
 struct InFlightUpload(Arc<Mutex<BTreeSet<u32>>>, u32);
 
 impl PackUploader {
-    /// Whether a pack with `amount` is closed before a block of `next` bytes.
+    /// Whether a pack whose blocks total `amount` must be closed before a block of `next` bytes is added.
     #[must_use]
     pub fn is_full(policy: &TieringPolicy, amount: BlockTotals, next: u32) -> bool {
         let full = policy.full_pack_bytes();
         amount.blocks > 0 && (full <= amount.bytes || full < next.into() || amount.blocks >= BLOCKS_MAX as u64)
     }
 
-    /// Stores visible blocks as one pack, and records their locations. Close packs as [`is_full`](Self::is_full) says.
+    /// Uploads blocks that are in the catalog as one pack, and records their locations. Use [`is_full`](Self::is_full)
+    /// to divide blocks into packs.
     ///
     /// # Errors
     /// See [`TieringError`].
@@ -68,7 +70,8 @@ impl PackUploader {
         reserved.upload(host, tier, &prefix).await.map(drop)
     }
 
-    /// Opens a pack for blocks that were visible at `seen` or later; `None` without blocks.
+    /// Commits the catalog record of a new pack, whose blocks were in the catalog at position `seen` or later. Returns
+    /// `None` if the buffer is empty.
     pub(crate) async fn reserve(
         &self,
         host: &dyn TieringHost,
@@ -100,7 +103,8 @@ impl PackBuffer {
         Self { pack: None, capacity, written: BlockTotals::default(), names: BTreeSet::new() }
     }
 
-    /// Takes each block once: a delete and a put between two pages of the queue list a block twice.
+    /// Adds blocks, and skips duplicates. The queue can list a block twice if it is deleted and put again between two
+    /// pages.
     pub(crate) fn extend(&mut self, blocks: impl IntoIterator<Item = Block>) {
         for block in blocks.into_iter().filter(|block| self.names.insert(*block.multihash())) {
             self.written.add(block.bytes().len() as u32);

@@ -15,7 +15,8 @@ use crate::audit::records::AuditRecords;
 use crate::runtime;
 use crate::work_tracker::DiskWorkGuard;
 
-/// The latest audit read. A reading thread exits as soon as the slot for its finding is dropped.
+/// The state of this member's latest catalog read for an audit. The reading thread exits as soon as the slot for its
+/// result is dropped.
 #[derive(Debug, Default)]
 pub(crate) struct AuditReadState {
     latest: Mutex<Option<(LogIndex, Arc<OnceLock<AuditFinding>>)>>,
@@ -30,7 +31,8 @@ pub(super) struct AuditReadStarter {
 }
 
 impl AuditReadState {
-    /// The finding for an applied round; `None` during the reading, and once a later round has begun.
+    /// This member's result for the audit round that began at the applied entry `round`; `None` while the catalog is
+    /// being read, and once a later round has begun.
     pub(super) fn finding(&self, round: LogIndex) -> Option<AuditFinding> {
         match &*self.latest.lock() {
             Some((index, finding)) if round <= *index => finding.get().copied().filter(|_| round == *index),
@@ -44,8 +46,8 @@ impl AuditReadState {
 }
 
 impl AuditReadStarter {
-    /// Called while the entry is applied. Waits only until the new thread has opened its catalog view, because a view
-    /// can't move between threads.
+    /// Starts reading the catalog on a new thread. Called while the entry that begins an audit round is applied. Waits
+    /// only until the new thread has opened its catalog view, because a view can't move between threads.
     pub(super) fn begin(&self) {
         let Some(round) = AuditRecords::read(&self.rows).ok().and_then(|records| records.value.round()) else { return };
         let finding = Arc::new(OnceLock::new());

@@ -20,7 +20,7 @@ pub(crate) struct AuditRecords(BTreeMap<String, Reference>);
 pub(super) struct AuditRound {
     pub(super) index: LogIndex,
     pub(super) scope: CatalogAuditScope,
-    /// In seconds since 1970.
+    /// When the round began, in seconds since 1970.
     pub(super) begun: u64,
 }
 
@@ -36,7 +36,7 @@ impl AuditRecords {
         Some(AuditRound { index: self.0.get(AUDIT_ROUND)?.set.index, scope, begun })
     }
 
-    /// The change that begins a round.
+    /// Builds the reference change that begins an audit round. During an alarm, the round always includes a recount.
     pub(crate) fn begin(&self, scope: CatalogAuditScope, now: u64) -> ReferenceChange {
         let scope = if scope == CatalogAuditScope::Digests && self.alarm().is_some() {
             CatalogAuditScope::Holds
@@ -50,7 +50,7 @@ impl AuditRecords {
         self.change(&report_name(node), Some((round, finding)))
     }
 
-    /// The latest round, with the alarm that its reports call for.
+    /// Evaluates the latest audit round: collects the members' findings, and derives the alarm that they call for.
     pub(crate) fn audit(&self, members: &[NodeId]) -> CatalogAudit {
         let mut audit = CatalogAudit::default();
         audit.alarm = self.alarm();
@@ -62,7 +62,8 @@ impl AuditRecords {
             audit.index = index;
             audit.begun = begun;
             audit.members = members.iter().map(|node| (*node, finding(*node))).collect();
-            // Equal digests alone don't refute wrong counts.
+            // Clear an alarm only if all members were compared in a round with a recount: equal digests don't prove
+            // that the counts are right.
             let is_refuted = audit.uncompared() == 0 && scope != CatalogAuditScope::Digests;
             audit.alarm = fault_among(&audit.members).or(self.alarm().filter(|_| !is_refuted));
         }
@@ -70,8 +71,8 @@ impl AuditRecords {
         audit
     }
 
-    /// The reference change that puts the verdict in force. The log index keeps a delayed change from clearing a later
-    /// alarm.
+    /// Builds the reference change that raises or clears the catalog alarm. The alarm includes the round's log index,
+    /// which keeps a delayed change from clearing a later alarm.
     pub(super) fn verdict(&self, audit: &CatalogAudit) -> ReferenceChange {
         self.change(AUDIT_ALARM, audit.alarm.as_ref().map(|alarm| (audit.index, alarm)))
     }
@@ -112,7 +113,8 @@ impl AuditRecords {
     }
 }
 
-/// The catalog problem that the findings prove, if any. A passed recount takes precedence over a majority.
+/// Derives the catalog alarm that the members' findings call for, if any. When digests differ, a member that passed the
+/// recount is trusted over a majority that failed it.
 pub(super) fn fault_among(members: &[(NodeId, AuditFinding)]) -> Option<CatalogAlarm> {
     let read = members.iter().filter_map(|(node, finding)| match finding {
         AuditFinding::Read { digest, faults } => Some((*node, *digest, faults.unwrap_or(0))),
@@ -123,7 +125,7 @@ pub(super) fn fault_among(members: &[(NodeId, AuditFinding)]) -> Option<CatalogA
         *votes.entry(digest).or_insert(0) += 1;
     }
     if votes.is_empty() {
-        // Even if counts are wrong, the majority digest still shows which members differ.
+        // No member passed the recount, so let all of them vote: the majority digest still shows which members differ.
         read.clone().for_each(|(_, digest, _)| *votes.entry(digest).or_insert(0) += 1);
         if votes.len() <= 1 {
             return (votes.len() == 1).then_some(CatalogAlarm::Miscounted);
@@ -140,5 +142,5 @@ fn report_name(node: NodeId) -> String {
     format!("{AUDIT_REFERENCES}{}", node.0)
 }
 
-/// The number of node ids, of any size, that fit in a reference's record.
+/// The maximum number of members that an alarm lists. This many node ids of any size fit in a reference's record.
 const NAMED_MAX: usize = 10;

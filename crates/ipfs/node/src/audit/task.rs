@@ -23,7 +23,8 @@ use crate::node::{Node, NodeState};
 use crate::scrub::state::now;
 use crate::work_tracker::DiskWorkGuard;
 
-/// Takes part in rounds from this call on, until the future or the last handle of the node is dropped.
+/// Returns the audit task. The node takes part in audit rounds from this call on, until the future or the last handle
+/// of the node is dropped.
 pub(crate) fn audit(shared: &Arc<NodeState>, work_token: DiskWorkGuard) -> impl Future<Output = ()> + use<> {
     let starter =
         AuditReadStarter { readings: Arc::clone(&shared.readings), rows: shared.reader.rows.clone(), work_token };
@@ -69,7 +70,8 @@ impl Auditor {
         let members = node.audited_members();
         let audit = records.audit(&members);
         if audit.members.contains(&(own, AuditFinding::Awaited))
-            // The entry is visible in the table shortly before the audit read begins.
+            // Wait until the round's entry is fully applied: its reference is visible shortly before the audit read
+            // begins.
             && audit.index <= shared.rows.state().position.index
             && let Some(finding) = shared.readings.finding(audit.index)
         {
@@ -111,7 +113,8 @@ impl Auditor {
     }
 }
 
-/// An up-to-date voter whose catalog is fit for snapshots and restore points, which only a leader makes.
+/// Finds an up-to-date voter with a trusted catalog to take over the leadership, since only the leader makes snapshots
+/// and restore points.
 fn trusted_successor(node: &Node, records: &AuditRecords) -> Option<NodeId> {
     let core = node.shared.driver.status().core;
     let silence_max = node.shared.election_ticks_min;
@@ -119,19 +122,20 @@ fn trusted_successor(node: &Node, records: &AuditRecords) -> Option<NodeId> {
     core.successors(silence_max).into_iter().find(is_fit)
 }
 
-/// Whether the round after `audit` is due.
+/// Whether the next audit round is due. `audit` is the latest round, and `age` is the time since it began.
 pub(super) fn is_due(audit: &CatalogAudit, period: Duration, age: Duration, uptime: Duration) -> bool {
     let lacks_recount = audit.members.iter().any(|(_, found)| matches!(found, AuditFinding::Read { faults: None, .. }));
     let rest = match (&audit.alarm, audit.uncompared()) {
-        // A new round would cancel the reading of a slow member.
+        // Wait longer while a report is outstanding: a new round would cancel a slow member's catalog read.
         _ if is_awaited(audit) => period.clamp(HOUR, DAY),
-        // The recount may show that the majority is wrong. It should run before an operator rebuilds the intact member.
+        // Follow up with a recount soon. It may show that the majority is wrong, and should run before an operator
+        // rebuilds the intact member.
         (Some(_), 0) if lacks_recount => MINUTE,
         (Some(_), _) => period.min(HOUR),
         (None, 1..) => period.min(DAY),
         (None, 0) => period,
     };
-    // After a start, the other members may be starting too.
+    // Also require a minimum uptime: just after this node starts, the other members may be starting too.
     audit.is_in_force && rest.max(MINUTE) <= age && period.clamp(MINUTE, HOUR) <= uptime
 }
 
@@ -139,7 +143,7 @@ fn is_awaited(audit: &CatalogAudit) -> bool {
     audit.members.iter().any(|(_, finding)| *finding == AuditFinding::Awaited)
 }
 
-/// Writes wait during a leadership transfer, so a failed transfer isn't repeated at once.
+/// The minimum pause between two attempts to transfer the leadership, because writes wait during each attempt.
 const TRANSFER_PAUSE: Duration = Duration::from_secs(10);
 
 const IDLE_PAUSE: Duration = Duration::from_secs(1);

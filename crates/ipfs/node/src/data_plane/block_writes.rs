@@ -10,7 +10,7 @@ use blockraft_node_core::payloads::effect::WriteSpaceAllowance;
 use tokio::time::timeout;
 use tracing::warn;
 
-/// Stores one block in `space`.
+/// Stores one block. `space` says whether the write may use the store's reserved disk space.
 pub(crate) async fn write_one(
     store: &dyn BlockStore,
     block: VouchedBlock,
@@ -24,7 +24,7 @@ pub(crate) async fn write_one(
     }
 }
 
-/// Stores all blocks with one write, outside the reserve.
+/// Stores all blocks with one write, without using the store's reserved disk space.
 pub(crate) async fn write_together(store: &dyn BlockStore, blocks: &[VouchedBlock]) -> Result<(), WriteError> {
     match store.vouched() {
         Some(store) => store.put_vouched(blocks).await.map(drop),
@@ -37,9 +37,9 @@ pub(crate) async fn write_together(store: &dyn BlockStore, blocks: &[VouchedBloc
 
 /// Stores the inlined blocks of applied entries, for a node that stops.
 ///
-/// The catalog on the disk may name these blocks. Without this write, the log would hold their only copy while the node
-/// is down, and a recovery from a damaged log may drop their entries. If the write fails, the next start finds the bytes
-/// in the log.
+/// The catalog on the disk may already list these blocks. Without this write, the log would hold their only copy while
+/// the node is down, and a recovery from a damaged log may drop their entries. If the write fails, the next start finds
+/// the bytes in the log.
 pub(crate) async fn write_at_stop(store: &dyn BlockStore, blocks: Vec<VouchedBlock>) {
     let error: Box<dyn Error> = match timeout(STOP_TIMEOUT, write_committed(store, &blocks)).await {
         // `Closed` means that an earlier, cancelled shutdown has already attempted the write.
@@ -60,7 +60,8 @@ pub(crate) async fn close_at_stop(store: &dyn BlockStore) {
     warn!(error = error.as_ref(), "block_store_close_failed");
 }
 
-/// Stores the blocks in groups. Their entries are committed, so the blocks may use the reserve of a full store.
+/// Stores the blocks in groups. Their entries are committed, so the blocks may use the reserved disk space if the store
+/// is full.
 async fn write_committed(store: &dyn BlockStore, blocks: &[VouchedBlock]) -> Result<(), WriteError> {
     for group in blocks.chunks(GROUP_BLOCKS_MAX) {
         match write_together(store, group).await {

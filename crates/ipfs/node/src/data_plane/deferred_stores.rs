@@ -11,7 +11,7 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
-/// The waiting blocks.
+/// Inlined blocks whose write to the block store is delayed, so that they can share a sync.
 #[derive(Debug)]
 pub(crate) struct DeferredBlockWrites {
     delay: Duration,
@@ -27,7 +27,8 @@ struct DeferredBlocks {
 }
 
 impl DeferredBlockWrites {
-    /// The data plane counts the delay as part of the write, so the delay stays well below the store's `stall_time`.
+    /// Creates an empty buffer. Its delay stays well below `stall_time`, because the data plane counts the delay as
+    /// part of the write, and would otherwise consider the store stalled.
     pub(crate) fn new(stall_time: Duration) -> Self {
         Self { delay: DELAY_MAX.min(stall_time / 6), waiting: Mutex::default(), filled: Notify::new() }
     }
@@ -60,7 +61,7 @@ impl DeferredBlockWrites {
     }
 
     fn lock(&self) -> MutexGuard<'_, DeferredBlocks> {
-        // A panic can't leave the list half updated.
+        // The lock needs no poisoning: a panic can't leave the list half updated.
         self.waiting.lock()
     }
 }

@@ -15,11 +15,11 @@ use blockraft_types::{NodeId, RemoteRequestId};
 use parking_lot::Mutex;
 use tokio::sync::mpsc;
 
-/// Waiting effects. Each list keeps the data plane's order.
+/// The data plane effects that wait to be performed. Each list is in the order in which the data plane produced them.
 #[derive(Debug, Default)]
 pub(crate) struct QueuedEffects {
     pub(crate) parcels: BTreeMap<NodeId, PeerBatch>,
-    /// Small blocks to store outside the reserve.
+    /// Small blocks to store without using the store's reserved disk space.
     pub(crate) stores: Vec<VouchedBlock>,
     /// Blocks to look up in the store.
     pub(crate) stats: Vec<Multihash>,
@@ -34,7 +34,7 @@ pub(crate) struct QueuedEffects {
 #[derive(Debug, Default)]
 pub(crate) struct PeerBatch {
     pub(crate) messages: Vec<ExchangeMessage>,
-    /// Small blocks.
+    /// Small blocks to push to the peer, each with the id of its push.
     pub(crate) pushes: Vec<(RemoteRequestId, VouchedBlock)>,
     pub(crate) serves: Vec<PeerBlockReadJob>,
 }
@@ -43,7 +43,7 @@ pub(crate) struct PeerBatch {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PeerBlockReadJob {
     pub(crate) id: PeerReadId,
-    /// The ticket of the peer's fetch.
+    /// The id of the peer's fetch request.
     pub(crate) ticket: RemoteRequestId,
     pub(crate) name: Multihash,
 }
@@ -53,7 +53,7 @@ pub(crate) struct EffectSender {
     waiting: Weak<Mutex<QueuedEffects>>,
     added: mpsc::Sender<()>,
     is_holding: bool,
-    /// Whether effects were added since the last wake-up.
+    /// Whether effects were added since the receiver was last woken.
     has_added: bool,
 }
 
@@ -63,7 +63,7 @@ pub(crate) struct EffectReceiver {
     added: mpsc::Receiver<()>,
 }
 
-/// Both ends of an empty queue.
+/// Creates an empty queue, and returns its sender and receiver.
 pub(crate) fn new() -> (EffectSender, EffectReceiver) {
     let waiting = Arc::default();
     let (sender, receiver) = mpsc::channel(1);
@@ -99,7 +99,7 @@ impl EffectSender {
     /// Lets `add` push effects, and then wakes the receiver once. Without a receiver, the effects are dropped.
     pub(crate) fn send<T>(&mut self, add: impl FnOnce(&mut dyn FnMut(ExchangeEffect<VouchedBlock>)) -> T) -> T {
         let waiting = self.waiting.upgrade().unwrap_or_default();
-        // Locked for each effect, so that the receiver's thread never waits for `add`.
+        // Lock the queue once per effect, and not around `add`, so that the receiver's thread never waits for `add`.
         let result = add(&mut |effect| {
             waiting.lock().push(effect);
             self.has_added = true;

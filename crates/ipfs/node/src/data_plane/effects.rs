@@ -60,7 +60,7 @@ pub(crate) struct EffectExecutor {
     pub(crate) gauge: Arc<TieringState>,
     /// Notifies the scrub of damaged copies, and of a snapshot that was installed without some of its blocks.
     pub(crate) scrub: watch::Sender<ScrubState>,
-    /// Fields are dropped in declaration order, so all storage handles are released before this token.
+    /// Marks disk work as in progress. Declared last, so that all storage handles are dropped before it.
     #[expect(dead_code, reason = "it is held, by each effect that is performed, and never read")]
     pub(crate) work_token: DiskWorkGuard,
 }
@@ -84,11 +84,12 @@ impl EffectExecutor {
         }
     }
 
-    /// Begins one write for the blocks, except for inlined blocks that may wait.
+    /// Starts one write for all the blocks, except for inlined blocks whose write can be deferred.
     fn store_small(&self, mut blocks: Vec<VouchedBlock>) {
         let mut deferred: Vec<_> = blocks.extract_if(.., |block| self.inline.may_wait(block.multihash())).collect();
         if !deferred.is_empty() && !self.inline.has_space() {
-            // Log entries are waiting for these blocks to be stored.
+            // The buffer of inlined blocks is full, which blocks applying log entries, so write the deferred blocks
+            // now.
             blocks.extend(self.deferred.take());
             blocks.append(&mut deferred);
         }
@@ -162,8 +163,8 @@ impl EffectExecutor {
         drop(runtime::spawn(work(self.clone())));
     }
 
-    /// A method, so that a closure captures all of `self`. A closure that names fields captures only those, and the
-    /// work token would be dropped before the work is done.
+    /// Looks up blocks in the catalog for the data plane. This is a method so that a closure captures all of `self`:
+    /// one that used only some fields would drop the work token before the work is done.
     fn check_rows(&self, ticket: CatalogQueryId, names: Vec<Multihash>) {
         self.applied_feed.check_rows(&self.rows, ticket, names);
     }
@@ -178,7 +179,8 @@ impl EffectExecutor {
         let _ = self.driver.gate(inputs.into());
     }
 
-    /// Reporting a successful push can wait until the peer's receipt wakes the consensus loop.
+    /// Reports the end of a push to the data plane. Wakes the consensus loop only after a failure: a success can wait
+    /// until the peer's acknowledgement wakes it.
     fn tell_pushed(&self, outcome: PushOutcome, inputs: InputBatch) {
         let _ = self.driver.gate_quietly(inputs);
         if outcome != PushOutcome::Sent {
@@ -217,7 +219,8 @@ impl EffectExecutor {
         }
     }
 
-    /// Stores the held blocks after a delay. A stopping node stores them before it closes the store.
+    /// Stores the deferred blocks once they are due or needed. If the node stops first, its shutdown stores them before
+    /// it closes the store.
     async fn store_deferred(&self) {
         tokio::select! {
             biased;
@@ -286,7 +289,8 @@ impl EffectExecutor {
                 self.tell(ExchangeInput::StoreListed { entries, next: page.next });
             }
             Err(error) => {
-                // The sweep is best effort: orphaned blocks from an earlier run then stay until the next start.
+                // Report an empty listing. The cleanup of orphaned blocks is best effort: those from an earlier run
+                // then stay until the next start.
                 warn!(error = &error as &dyn std::error::Error, "store_listing_failed");
                 self.tell(ExchangeInput::StoreListed { entries: Vec::new(), next: None });
             }
@@ -405,7 +409,8 @@ impl EffectExecutor {
             return;
         }
         let encoded = exchange_frame::encode_blocks(BlockDeliveryReason::Fetched, &blocks);
-        // The body is a copy, and the data plane counts the bytes once.
+        // Free the blocks before the transfer: the encoded body is a copy, and the data plane budgets memory for only
+        // one.
         drop(blocks);
         if let Ok((header, body)) = encoded {
             self.transfer(to, Bulk { header, body }).await;

@@ -14,29 +14,30 @@ use serde::{Deserialize, Serialize};
 /// The content of a bulk transfer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum BulkTransferContent {
-    /// The single item that the header names. A block comes with its checksum, if the sender supplied one.
+    /// A single block or snapshot chunk, as described by the header. A block comes with its checksum, if the sender
+    /// supplied one.
     One(BulkTransferHeader, Option<u32>),
-    /// Small blocks in sequence.
+    /// Several small blocks, concatenated in the order of the list.
     Blocks(BlockDeliveryReason, Vec<BatchedBlock>),
 }
 
 /// A small block in a shared transfer, to be stored by the receiver.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct BatchedBlock {
-    /// The ticket of the push or of the fetch.
+    /// The id of the push or of the fetch request.
     pub(crate) ticket: RemoteRequestId,
-    /// The block.
+    /// The block's multihash.
     pub(crate) name: Multihash,
     /// The block's length in bytes.
     pub(crate) length: u32,
-    /// The checksum taken before the bytes were hashed.
+    /// The checksum of the block's bytes, computed before their hash was verified.
     pub(crate) checksum: u32,
 }
 
 /// Why the blocks of a shared transfer are sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum BlockDeliveryReason {
-    /// A put sends them ahead of its entry.
+    /// A put replicates the blocks before it proposes its log entry.
     Push,
     /// The receiver has asked for them.
     Fetched,
@@ -76,7 +77,7 @@ pub(crate) struct ClockMessage {
     pub(crate) time: Option<u64>,
 }
 
-/// Writes a frame for the control lane.
+/// Encodes a clock message as a frame for the control lane.
 pub(crate) fn encode_clock(message: ClockMessage) -> Result<Bytes, EncodeError> {
     frame::encode(FrameKind::Exchange, &(CLOCK_MARK, message), Vec::new()).map(frame::Frame::into_contiguous)
 }
@@ -139,7 +140,7 @@ pub(crate) fn has_mark(frame: &[u8], mark: u8) -> bool {
     frame.get(PRELUDE_BYTES) == Some(&mark)
 }
 
-/// Reads a group; errors call its members `what`.
+/// Decodes a frame with a group of messages or block headers. `what` describes the items in error messages.
 fn decode_group<T: DeserializeOwned>(frame: Bytes, what: &'static str) -> Result<Vec<T>, DecodeError> {
     let FrameGroup { members, .. } = without_bodies(frame::decode::<FrameGroup<T>>(FrameKind::Exchange, frame)?)?;
     if members.len() > GROUP_MEMBERS_MAX {
@@ -148,7 +149,7 @@ fn decode_group<T: DeserializeOwned>(frame: Bytes, what: &'static str) -> Result
     Ok(members)
 }
 
-/// Writes the header of a bulk transfer, with the checksum taken before the block was hashed.
+/// Encodes the header of a bulk transfer. `checksum` is the block's checksum, computed before its hash was verified.
 pub(crate) fn encode_bulk_header(header: &BulkTransferHeader, checksum: Option<u32>) -> Result<Bytes, EncodeError> {
     let checksum = checksum.map(|checksum| Bytes::copy_from_slice(&checksum.to_le_bytes()));
     frame::encode(FrameKind::Exchange, header, checksum.into_iter().collect()).map(frame::Frame::into_contiguous)
@@ -174,23 +175,23 @@ pub(crate) fn without_bodies<T>((value, bodies): (T, Bytes)) -> Result<T, Decode
 /// speaks version 14.
 pub const WIRE_VERSIONS: RangeInclusive<u16> = 14..=14;
 
-/// Limit for the messages of a frame, and for the blocks of a transfer.
+/// The maximum number of messages in one frame, and of blocks in one transfer.
 pub(crate) const GROUP_MEMBERS_MAX: usize = 128;
 
 /// The first byte of a group frame. It can't be mistaken for the tag of a message or a header, since both have fewer
 /// than 200 variants.
 const GROUP_MARK: u8 = 0xff;
 
-/// As [`GROUP_MARK`], for fetched blocks.
+/// The first byte of the header for a group of fetched blocks. See [`GROUP_MARK`].
 const FETCHED_MARK: u8 = 0xfe;
 
-/// As [`GROUP_MARK`], for a [`ClockMessage`].
+/// The first byte of a [`ClockMessage`] frame. See [`GROUP_MARK`].
 const CLOCK_MARK: u8 = 0xfd;
 
-/// As [`GROUP_MARK`], for health reports and the requests for them.
+/// The first byte of a frame with a health report or a request for one. See [`GROUP_MARK`].
 pub(crate) const REPORT_MARK: u8 = 0xfc;
 
-/// As [`GROUP_MARK`], for requests for IPNS keys and their responses.
+/// The first byte of a frame with a request for IPNS keys or its response. See [`GROUP_MARK`].
 pub(crate) const KEY_MARK: u8 = 0xfb;
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
-//! The node's gate, which takes the data plane's inputs in groups and hands its effects on in groups.
+//! The node's `AppendGate`, which connects the data plane to the consensus loop, and batches the data plane's inputs
+//! and effects.
 //!
-//! A small block causes 13 inputs and 10 effects in a cluster of three. In groups, they share their locks and
+//! A small block causes 13 inputs and 10 effects in a cluster of three. In batches, they share their locks and
 //! wake-ups, and are copied less often.
 
 use core::fmt;
@@ -22,14 +23,14 @@ use crate::simulation::TaskEvent;
 /// A batch of data plane inputs, which takes one slot in the consensus loop's queue.
 pub(crate) enum InputBatch {
     Each(Box<dyn Iterator<Item = ExchangeInput<VouchedBlock>> + Send>),
-    /// A call without an [`ExchangeInput`], which must not block.
+    /// A function to run on the data plane, for operations that have no [`ExchangeInput`]. It must not block.
     Call(ExchangeCall),
 }
 
 type ExchangeCall = Box<dyn FnOnce(&mut PayloadExchange<VouchedBlock>) + Send>;
 
 impl InputBatch {
-    /// An input for each item, in order. The loop calls `input`, which must not block.
+    /// Creates a batch with one input per item, in order. `input` runs on the consensus loop, so it must not block.
     pub(crate) fn each<T>(
         items: impl IntoIterator<Item = T, IntoIter: Send + 'static>,
         input: impl FnMut(T) -> ExchangeInput<VouchedBlock> + Send + 'static,

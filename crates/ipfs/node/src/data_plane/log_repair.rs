@@ -1,7 +1,8 @@
-//! Restores lost copies of blocks that the log names at a start, also in entries that are not applied yet.
+//! At startup, fetches the missing local copies of blocks that log entries refer to, including entries that aren't
+//! applied yet.
 //!
-//! Blocks are repaired a few at a time, and every block is retried until it has a copy. So neither a large number of
-//! blocks nor a late peer leaves any out.
+//! Blocks are repaired a few at a time, and every block is retried until it has a copy. So no block is skipped, even if
+//! there are very many or a peer starts late.
 
 use core::time::Duration;
 use std::collections::VecDeque;
@@ -22,13 +23,13 @@ use tracing::{info, warn};
 use crate::driver::NodeDriver;
 use crate::scrub::state::{COMPARED_MAX, ScrubState};
 
-/// Repairs blocks after a start.
+/// The startup task that fetches missing copies of the blocks that the log refers to.
 #[derive(Debug)]
 pub(crate) struct LogRepair {
     pub(crate) driver: NodeDriver,
     pub(crate) blocks: Arc<dyn BlockStore>,
     pub(crate) rows: CatalogReader<Arc<dyn Table>>,
-    /// Blocks on their way into the store.
+    /// Inlined blocks that have yet to be written to the block store, and so aren't missing.
     pub(crate) inline: Arc<PendingInlineBlocks>,
     pub(crate) scrub: watch::Sender<ScrubState>,
 }
@@ -61,12 +62,12 @@ impl LogRepair {
         self.scrub.send_modify(|state| state.is_repairing_log = false);
     }
 
-    /// Returns how many blocks had no copy.
+    /// Fetches the missing ones among the `referenced` blocks from peers. Returns how many were missing.
     async fn repair(&self, referenced: Vec<ReferencedBlock>) -> Result<usize, RepairError> {
         let mut lost = VecDeque::new();
         for piece in referenced.chunks(CHECKED_AT_ONCE) {
             lost.extend(self.lost(piece.to_vec()).await?);
-            // A store may respond without ever yielding, and heartbeats may share this thread.
+            // Yield after each batch: a store may respond without ever yielding, and heartbeats may share this thread.
             yield_now().await;
         }
         drop(referenced);
@@ -104,7 +105,8 @@ impl LogRepair {
     }
 
     async fn lost(&self, referenced: Vec<ReferencedBlock>) -> Result<Vec<ReferencedBlock>, RepairError> {
-        // Use the current applied index: since the start, an entry may have renewed a row, and a later one deleted it.
+        // Use the current applied index, not the one at startup: since then, one entry may have renewed a block's
+        // record, and a later one deleted it.
         let applied = self.rows.state().position.index;
         let mut lost = replay::lost(self.blocks.as_ref(), &self.rows, applied, referenced).await?;
         lost.retain(|referenced| !self.inline.holds(&referenced.named.name));
@@ -112,7 +114,8 @@ impl LogRepair {
     }
 }
 
-/// Less than the data plane's limit for concurrent repairs, since reads need repairs as well.
+/// The maximum number of blocks requested from peers at a time. Below the data plane's limit for concurrent repairs,
+/// since reads need repairs as well.
 const ASKED_MAX: usize = 64;
 const CHECKED_AT_ONCE: usize = 1_000;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);

@@ -1,7 +1,7 @@
 //! Snapshot I/O between the catalog and the data plane: exports for other members, and imports on this node.
 //!
 //! The data plane decides, and this module does the work. A dedicated thread reads an export and holds the table's
-//! view. An import is written next to the live state, to which entries are applied.
+//! view. An incoming snapshot is written separately from the live catalog state, to which entries are applied.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,11 +29,11 @@ pub(crate) struct OpenSnapshotExports {
     rows: CatalogReader<Arc<dyn Table>>,
     genesis: Membership,
     open: Mutex<BTreeMap<SnapshotExportId, UnboundedSender<ChunkRequest>>>,
-    // Fields are dropped in order, so the token is dropped last.
+    // Declared last, so that the storage handles are dropped before this guard reports the disk work as finished.
     work_token: DiskWorkGuard,
 }
 
-/// A request for rows.
+/// A request for the next chunk of a snapshot's catalog records.
 #[derive(Debug)]
 struct ChunkRequest {
     after: Option<Multihash>,
@@ -67,7 +67,7 @@ impl OpenSnapshotExports {
         }
     }
 
-    /// Reads rows; `None` if the export is closed or can't be read.
+    /// Reads a chunk of catalog records from a snapshot export; `None` if the export is closed or can't be read.
     pub(crate) async fn read(
         &self,
         export: SnapshotExportId,
@@ -85,7 +85,7 @@ impl OpenSnapshotExports {
     }
 
     fn open(&self) -> MutexGuard<'_, BTreeMap<SnapshotExportId, UnboundedSender<ChunkRequest>>> {
-        // A panic can't leave the map half updated.
+        // The lock needs no poisoning: a panic can't leave the map half updated.
         self.open.lock()
     }
 }
@@ -100,13 +100,13 @@ struct CatalogSnapshot {
 }
 
 impl CatalogSnapshot {
-    /// Holds the state and serves requests for rows until no sender is left. Blocks the thread.
+    /// Keeps a view of the catalog open, and serves chunk requests from it until no sender is left. Blocks the thread.
     async fn run(self, driver: NodeDriver, _at_work: DiskWorkGuard) {
         let Self { export, rows, genesis, mut asked } = self;
         runtime::delay(BlockingWork::Blocking).await;
         let held = rows.export();
         let manifest = held.as_ref().map(|held| manifest_of(held.manifest(), &genesis)).ok();
-        // A stopped driver sends no requests: the loop below ends at once.
+        // Ignore the error: a stopped driver sends no requests, so the loop below ends at once.
         let _ = driver.gate(ExchangeInput::ExportReady { export, manifest }.into());
         let responding = async {
             let held = held?;
@@ -136,7 +136,7 @@ impl ChunkRequest {
 
 /// Imports snapshots, one after the other, until the queue is closed.
 pub(crate) async fn import_all(
-    // Arguments are dropped in reverse order, so the token outlives the others.
+    // Arguments are dropped in reverse order, so this guard outlives the importer's storage handle.
     work_token: DiskWorkGuard,
     mut importer: SnapshotImporter<Arc<dyn Table>>,
     mut jobs: UnboundedReceiver<SnapshotImportJob>,
@@ -152,7 +152,7 @@ pub(crate) async fn import_all(
         let Ok((lent, done, _at_work)) = work.await else { return };
         importer = lent;
         match done {
-            // A stopped driver needs no snapshot.
+            // Ignore a send error: if the driver has stopped, the snapshot is no longer needed.
             Ok(told) => drop(told.map(|input| driver.gate(input.into()))),
             Err(error) => {
                 error!(error = &error as &dyn std::error::Error, "snapshot_not_written");

@@ -1,4 +1,5 @@
-//! The open dumps. Each has a thread that owns a view of the catalog, and a hold on the log.
+//! The catalog dumps that backup clients are reading. Each has a thread that owns a view of the catalog, and a *hold*
+//! that delays log compaction.
 //!
 //! The hold keeps the payloads of blocks that are deleted during a backup. A backup is correct even without the hold: a
 //! client that misses a block opens a newer dump. So the hold ends as soon as it costs the node too much.
@@ -22,24 +23,24 @@ use crate::read::read_error::ReadError;
 use crate::runtime;
 use crate::work_tracker::DiskWorkGuard;
 
-/// The dumps of one node.
+/// The catalog dumps that are open for backups on one node.
 #[derive(Debug)]
 pub(crate) struct OpenDumps {
     rows: CatalogReader<Arc<dyn Table>>,
     holds: LogCompactionHolds,
     status: watch::Receiver<ExchangeStatus>,
-    /// `None` once the node stops.
+    /// The open dumps; `None` once the node stops.
     running: Mutex<Option<RunningDumps>>,
 }
 
 #[derive(Debug)]
 struct RunningDumps {
-    /// The least recently used dump first.
+    /// Each dump's id and request channel, least recently used first.
     dumps: VecDeque<(u64, SyncSender<DumpWorkerRequest>)>,
     work_token: DiskWorkGuard,
 }
 
-/// A client's use of a dump.
+/// A backup client's request to the thread that serves its dump.
 #[derive(Debug)]
 pub(crate) enum DumpWorkerRequest {
     Page { number: u64, reply: oneshot::Sender<Result<Bytes, ReadRowError>> },
@@ -61,7 +62,8 @@ impl OpenDumps {
         let mut running = self.running.lock();
         let RunningDumps { dumps, work_token } = running.as_mut().ok_or(ReadError::Stopping)?;
         let (sender, calls) = sync_channel(1);
-        // The hold comes before the view, so that no delete after the view can be compacted.
+        // Start retaining the log before the view is opened, so that no later delete is compacted and its block
+        // reclaimed.
         let hold = Some(self.holds.hold(self.rows.state().position.index));
         let rows = self.rows.clone();
         let status = self.status.clone();
@@ -75,7 +77,7 @@ impl OpenDumps {
         Ok(())
     }
 
-    /// Passes the call to the dump's thread, or drops the call.
+    /// Passes a request to the dump's thread. Drops the request if the dump is closed or its thread is busy.
     pub(crate) fn call(&self, dump: u64, call: DumpWorkerRequest) {
         if let Some(RunningDumps { dumps, .. }) = self.running.lock().as_mut()
             && let Some(used) = dumps.iter().position(|(id, _)| *id == dump).and_then(|index| dumps.remove(index))
@@ -102,7 +104,7 @@ struct DumpWorker {
     since: Instant,
     rows: CatalogReader<Arc<dyn Table>>,
     status: watch::Receiver<ExchangeStatus>,
-    // Fields are dropped in order, so the token is dropped last.
+    // Declared last, so that the storage handles are dropped before this guard reports the disk work as finished.
     _work_token: DiskWorkGuard,
 }
 
@@ -130,7 +132,8 @@ impl DumpWorker {
         Some(())
     }
 
-    /// `None` once the dump is closed, or the client has been silent for too long.
+    /// Waits for the client's next request, and meanwhile stops retaining the log if that has become too costly.
+    /// Returns `None` once the dump is closed, or the client has been silent for too long.
     async fn next_call(&mut self) -> Option<DumpWorkerRequest> {
         let silent_since = Instant::now();
         while silent_since.elapsed() < SILENCE_MAX {
@@ -157,12 +160,13 @@ impl DumpWorker {
 
 const DUMPS_MAX: usize = 4;
 
-/// Long enough for the upload of a pack over a slow link.
+/// How long a dump stays open without a request. Long enough for the client to upload a pack over a slow link.
 const SILENCE_MAX: Duration = Duration::from_secs(5 * 60);
 
 const HOLD_TIME_MAX: Duration = Duration::from_secs(60 * 60);
 
-/// Limits memory use: the data plane tracks each deleted block until the log is compacted.
+/// A dump stops retaining the log once the data plane tracks more blocks than this. That limits memory use, since each
+/// deleted block is tracked until the log is compacted.
 const NAMES_MAX: usize = 500_000;
 
 const COST_CHECKED_EVERY: Duration = Duration::from_secs(1);

@@ -23,14 +23,14 @@ use crate::read::reader::BlockReader;
 use crate::runtime;
 use crate::write::writer::CommandWriter;
 
-/// The unpinned blocks on a page of the listing.
+/// Counts and sizes of the unpinned blocks on one page of the block listing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UnpinnedBlockSummary {
     /// All unpinned blocks.
     pub unpinned: GcPage,
     /// The number of blocks that are old enough for continuous GC.
     pub old_blocks: u64,
-    /// The length of these blocks in bytes.
+    /// The total size in bytes of the blocks that are old enough for continuous GC.
     pub old_bytes: u64,
 }
 
@@ -41,11 +41,11 @@ pub(crate) struct GarbageCollector {
     pub(crate) driver: NodeDriver,
     pub(crate) reader: BlockReader,
     pub(crate) writer: CommandWriter,
-    /// Weak, since a node stops with its last handle.
+    /// A weak reference, so that this task doesn't keep the node's state alive after its last handle is dropped.
     pub(crate) shared: Weak<NodeState>,
 }
 
-/// A walk through all rows.
+/// The progress of one GC pass over all blocks in the catalog.
 #[derive(Debug, Default)]
 struct GcWalk {
     stage: GcStage,
@@ -156,8 +156,8 @@ impl GarbageCollector {
             GcStage::RestsUntil(_) => *walk = GcWalk { stage: GcStage::Walks, ..GcWalk::default() },
             GcStage::Walks => {}
             GcStage::New => {
-                // Send an empty GC command: after the cluster's first one, the age of rows is what protects the blocks
-                // of imports.
+                // Send an empty GC command. Until the cluster's first GC command, an import protects all blocks;
+                // afterwards, its blocks are protected by their age.
                 self.collect(&[], LogIndex::ZERO).await?;
                 let GcPolicy { grace, blocks_per_second, .. } = policy;
                 info!(grace_seconds = grace.as_secs(), blocks_per_second, "began_to_collect");
@@ -165,7 +165,8 @@ impl GarbageCollector {
             }
         }
         let before = self.gc.old_before();
-        // For blocks that lost their last pin before the cluster's first GC, the age counts from their put.
+        // Collect nothing until the cluster's first GC command is itself old enough. A block that was unpinned before
+        // that command has its age measured from its put, so it could be deleted too early.
         if self.reader.rows.collects_since().is_none_or(|since| before <= since) {
             return Ok(());
         }
@@ -178,7 +179,7 @@ impl GarbageCollector {
                 let node = Node { shared: self.shared.upgrade().ok_or(WriteError::Stopping)? };
                 node.hold_all_references().await?;
             }
-            // A DAG that is being pinned may consist of old blocks.
+            // Exclude the blocks that an incomplete pin needs: a DAG that is being pinned may consist of old blocks.
             let unneeded = self.reader.unneeded(names.iter().copied().collect()).await?;
             walk.is_paused = unneeded.is_none();
             let Some(unneeded) = unneeded.map(Vec::from_iter) else { return Ok(()) };
@@ -203,7 +204,8 @@ impl GarbageCollector {
         Ok(())
     }
 
-    /// The number and the bytes of the collected blocks; `None` while an import protects all blocks.
+    /// Commits GC commands for those of `names` that are older than the entry `before`. Returns the number and total
+    /// size of the deleted blocks; `None` while an import protects all blocks.
     async fn collect(&self, names: &[Multihash], before: LogIndex) -> Result<Option<(u64, u64)>, WriteError> {
         let mut all = (0, 0);
         // An empty list still produces a command.
@@ -217,7 +219,8 @@ impl GarbageCollector {
         Ok(Some(all))
     }
 
-    /// The last entry before all open imports, so that the age of later blocks is counted from the end of the imports.
+    /// Returns the last entry before the oldest open import, or the last applied entry if there is none. Later blocks
+    /// start to age only when those imports end.
     fn settled(&self) -> Result<LogIndex, ReadRowError> {
         let imports = self.reader.rows.imports()?;
         let oldest = imports.value.iter().map(|(import, _)| import.opened).min();
@@ -225,19 +228,20 @@ impl GarbageCollector {
     }
 }
 
-/// How often a leader collects, and each node notes the age of entries.
+/// How often the leader runs a GC step, and every node records the time for tracking the age of log entries.
 const POLL_PERIOD: Duration = Duration::from_secs(1);
 
-/// A pause that is worth a warning.
+/// How long pins may block GC before a warning is logged, and the interval between such warnings.
 const LONG_PAUSE: Duration = Duration::from_secs(600);
 
 /// The maximum number of pages read per poll, low enough not to slow down concurrent client reads.
 const PAGES_PER_POLL: usize = 10;
 
-/// The number of full walks per grace period, if there are few blocks.
+/// The target number of GC passes per grace period: the pause between passes is the grace period divided by this
+/// number.
 const WALKS_PER_GRACE: u32 = 24;
 
-/// The maximum pause between two walks.
+/// The maximum pause between two GC passes.
 const REST_MAX: Duration = Duration::from_secs(3_600);
 
 #[cfg(test)]

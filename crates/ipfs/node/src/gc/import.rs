@@ -1,4 +1,4 @@
-//! Imports: blocks that are put or found while an import is open are not collected.
+//! Imports: blocks that are put, or reported as present, while an import is open aren't garbage collected.
 
 use blockraft_node_core::member::write_error::WriteError;
 use blockraft_types::ImportId;
@@ -22,14 +22,15 @@ pub struct Import {
     pub(crate) keeper: TaskHandle<()>,
 }
 
-/// Why an import isn't open.
+/// Why an import couldn't be opened, renewed or ended.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ImportError {
-    /// [Too many](blockraft_catalog::imports::IMPORTS_MAX) imports are open. Some end, or expire, in time.
+    /// [Too many](blockraft_catalog::imports::IMPORTS_MAX) imports are open. Retry after some have ended or expired.
     #[error("too many imports are open")]
     TooMany,
-    /// The import has expired, because no node could keep it open. Blocks that it found may have been collected since.
+    /// The import has expired, because no node renewed its lease. Blocks that were reported as present during the
+    /// import may have been garbage collected since.
     #[error("the import has expired: blocks that it relied on may have been garbage collected")]
     Expired,
     /// The outcome of opening or ending is unknown; an import that is still open expires in time.
@@ -57,7 +58,7 @@ impl Import {
     /// # Errors
     /// See [`ImportError`].
     pub async fn end(self) -> Result<Written, ImportError> {
-        // Otherwise a renewal after the end would report the import as expired.
+        // Stop the lease renewals first: a renewal after the end would report the import as expired.
         self.keeper.abort();
         self.node.end_import(self.id).await
     }

@@ -60,8 +60,8 @@ impl ImportLeases {
     }
 }
 
-/// Runs until the node has stopped. Every node watches, so that a new leader knows the ages; only the leader expires
-/// imports.
+/// Expires abandoned imports until the node has stopped. Every node tracks how long each import has gone without a
+/// renewal, so that a new leader already knows; only the leader expires imports.
 pub(crate) async fn watch_imports(
     driver: NodeDriver,
     writer: CommandWriter,
@@ -71,7 +71,8 @@ pub(crate) async fn watch_imports(
     let lease = leases.of(ImportHolder::Node);
     let mut looks = interval((lease / LOOKS_PER_LEASE).max(Duration::from_millis(1)));
     looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    // An earlier leader may have expired an import, and stopped before the refund.
+    // Start with a refund pass: an earlier leader may have expired an import, and stopped before refunding its quota
+    // charges.
     let mut is_refund_due = true;
     loop {
         tokio::select! {
@@ -87,7 +88,8 @@ pub(crate) async fn watch_imports(
             }
         };
         if driver.roles().borrow().leader.is_none() {
-            // No node can renew its imports now, and an outage may well outlast their lease.
+            // Restart the leases of imports that nodes keep open: without a leader no node can renew them, and the
+            // outage may well outlast a lease.
             *leases.nodes.lock() = ImportRenewalTracker::default();
         }
         let due = leases.look(&open);
@@ -98,7 +100,7 @@ pub(crate) async fn watch_imports(
         for (import, last_kept) in due {
             info!(%import, "import_abandoned");
             is_refund_due = true;
-            // After a failure, the next check finds the import again.
+            // Ignore other errors: the next check finds the import again.
             if let Err(WriteError::Stopping) = writer.command(Command::ExpireImport { import, last_kept }).await {
                 return;
             }
@@ -112,7 +114,8 @@ pub(crate) async fn watch_imports(
     }
 }
 
-/// The keeper's periodic sweep refunds the uploads whose import has ended in another way.
+/// Refunds the quota charges of uploads whose import has expired. The keeper's periodic sweep refunds those whose
+/// import ended in another way.
 async fn refund_abandoned_uploads(
     writer: &CommandWriter,
     rows: &CatalogReader<Arc<dyn Table>>,
@@ -145,5 +148,6 @@ async fn refund_abandoned_uploads(
 /// The number of checks per lease. An abandoned import stays open for at most one lease plus one check interval.
 const LOOKS_PER_LEASE: u32 = 8;
 
-/// The lease of an import that a node holds. An upload dies with its node, so a short lease ends the import soon.
+/// The maximum lease of an import that a node keeps open for an upload. It is short because the upload dies with its
+/// node, and the import should end soon after.
 const NODE_LEASE: Duration = Duration::from_secs(30);

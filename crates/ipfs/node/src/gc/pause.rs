@@ -15,7 +15,7 @@ use crate::runtime;
 use crate::simulation::TaskEvent;
 
 impl BlockReader {
-    /// The unpinned blocks that no incomplete pin needs; `None` while GC is paused.
+    /// Filters `names` down to the blocks that no incomplete pin needs; `None` while a pin pauses GC.
     pub(crate) async fn unneeded(
         &self,
         mut names: BTreeSet<Multihash>,
@@ -33,7 +33,7 @@ impl BlockReader {
         Ok(pause.is_some() || names.iter().any(|name| !unneeded.contains(name)))
     }
 
-    /// The pins that were removed before this call and still hold blocks.
+    /// Lists the pins that were removed before this call, but haven't released all their blocks yet.
     pub(crate) async fn releasing_pins(&self) -> Result<ReadResponse<Vec<PinId>>, ReadError> {
         let position = self.look_up(Consistency::Linearizable, CatalogReader::cluster_version).await?.position;
         let value = self.gc.guard.releasing(self).await.map_err(|error| self.unfollowed(&error))?;

@@ -1,4 +1,4 @@
-//! Whether and how fast a node collects blocks, and the ages of log entries.
+//! A node's garbage collection policy, and the tracking of log entry ages from which the ages of blocks are derived.
 
 use core::time::Duration;
 use std::collections::VecDeque;
@@ -11,10 +11,10 @@ use blockraft_types::LogIndex;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// Whether and how fast a node collects blocks while it leads.
+/// Whether and how fast a node garbage collects blocks while it is the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GcPolicy {
-    /// The mode. Default: off.
+    /// Whether GC runs continuously or only on request. Default: off (only on request).
     pub mode: GcMode,
     /// How long a block is kept after it was put, or lost its last pin. Default: 24 hours.
     ///
@@ -28,13 +28,13 @@ pub struct GcPolicy {
     pub blocks_per_second: u32,
 }
 
-/// When a node collects blocks.
+/// When a node runs garbage collection.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum GcMode {
     /// Garbage collection runs only on request.
     #[default]
     Off,
-    /// The leader removes old blocks without a pin all the time.
+    /// The leader continuously removes old, unpinned blocks.
     Continuous,
 }
 
@@ -44,7 +44,7 @@ impl Default for GcPolicy {
     }
 }
 
-/// The policy of a node, and the ages of entries.
+/// A node's GC state, including its policy and the ages of log entries.
 #[derive(Debug)]
 pub(crate) struct GcState {
     pub(crate) policy: Mutex<GcPolicy>,
@@ -74,21 +74,22 @@ impl GcState {
         }
     }
 
-    /// Blocks from before the returned entry are old enough to be collected.
+    /// Returns the log index before which unpinned blocks are old enough to be garbage collected.
     pub(crate) fn old_before(&self) -> LogIndex {
         let age = collected_after(self.policy.lock().grace);
         self.ages.lock().older_than(self.now(), age)
     }
 
-    /// Notes that the ages of all entries up to `applied` are counted from now, or from an earlier moment. Returns the
-    /// policy.
+    /// Records that all entries up to `applied` exist by now, so their age is measured from now at the latest. Returns
+    /// the current policy.
     pub(crate) fn note(&self, applied: LogIndex) -> GcPolicy {
         let policy = *self.policy.lock();
         self.ages.lock().note(self.now(), applied, collected_after(policy.grace));
         policy
     }
 
-    /// Notes a read index that was asked for after the moment `asked`.
+    /// Records a read index that was requested after the instant `asked`. All later entries are younger than that
+    /// instant.
     pub(crate) fn note_read_index(&self, asked: Instant, index: LogIndex) {
         let age = renewed_after(self.policy.lock().grace);
         let mut notes = self.read_indexes.lock();
@@ -100,9 +101,9 @@ impl GcState {
         }
     }
 
-    /// Returns the last entry whose rows may be old enough that a put of the block must renew the row.
+    /// Returns the log index up to which blocks may be so old that putting one again must reset its age in the catalog.
     ///
-    /// After a start, a node knows no ages, and treats all rows as old.
+    /// Just after startup, a node knows no ages, and treats all blocks as old.
     pub(crate) fn old_through(&self) -> LogIndex {
         let age = renewed_after(self.policy.lock().grace);
         let notes = self.read_indexes.lock();
@@ -114,13 +115,13 @@ impl GcState {
     }
 }
 
-/// The age from which a put of a present block renews the row: a quarter of the grace period.
+/// The age from which putting a block that is already present resets its age: a quarter of the grace period.
 fn renewed_after(grace: Duration) -> Duration {
     grace / 4
 }
 
-/// The age from which a block may be collected: the grace period plus the renewal age, because a put doesn't renew a
-/// row that is younger than the renewal age.
+/// The age from which a block may be collected: the grace period plus the renewal age, because a put doesn't reset the
+/// age of a block that is younger than the renewal age.
 fn collected_after(grace: Duration) -> Duration {
     grace.saturating_add(renewed_after(grace))
 }

@@ -1,4 +1,4 @@
-//! Renews the age of blocks before they are reported as present to a client that puts them or has an import open.
+//! Resets the GC age of blocks before they are reported as present to a client that puts them or has an import open.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use tracing::debug;
 use crate::read::reader::BlockRenewalRequest;
 use crate::write::writer::CommandWriter;
 
-/// Serves requests for renewals: all waiting requests share a command.
+/// Serves requests to reset the GC age of blocks. All waiting requests are merged into shared commands.
 pub(crate) async fn renew_blocks(mut queue: mpsc::Receiver<BlockRenewalRequest>, writer: CommandWriter) {
     let mut round = Vec::new();
     while queue.recv_many(&mut round, ROUND_REQUESTERS_MAX).await != 0 {
@@ -39,15 +39,15 @@ async fn renew(names: &[Multihash], writer: &CommandWriter) -> Result<LogIndex, 
         let done = writer.run(DagCommand::Renew { names }).await?;
         Ok(done.settled.position.index)
     });
-    // The lists are renewed concurrently, so that they need only a few log entries.
+    // Submit the commands concurrently, so that they are batched into a few log entries.
     renewed.buffer_unordered(LISTS_MAX).try_fold(LogIndex::ZERO, async |last, index| Ok(last.max(index))).await
 }
 
-/// The maximum number of requests queued for the next round. Further callers wait until the queue has capacity.
+/// The maximum number of renewal requests queued for the next batch. Further callers wait until the queue has capacity.
 pub(crate) const RENEWALS_MAX: usize = 64;
 
-/// Callers that share a round, at most.
+/// The maximum number of renewal requests that are merged into one batch.
 const ROUND_REQUESTERS_MAX: usize = 64;
 
-/// Lists that are renewed at once.
+/// The maximum number of `Renew` commands in flight at a time.
 const LISTS_MAX: usize = 64;

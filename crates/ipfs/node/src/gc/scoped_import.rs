@@ -26,7 +26,8 @@ pub struct ScopedImport {
 }
 
 impl ScopedImport {
-    /// A task owns the import, so that the import also ends if the caller leaves before the import is open.
+    /// Opens an import. A spawned task owns it, so that it is ended even if the caller drops the future before it is
+    /// open.
     pub(crate) async fn open(node: Node) -> Result<Self, ImportError> {
         let (tell, opened) = oneshot::channel();
         let (in_use, unused) = oneshot::channel();
@@ -48,7 +49,7 @@ impl ScopedImport {
         Ok(Self { id, in_use, expires, task })
     }
 
-    /// Lets the import expire instead of ending it. The leader then refunds its upload.
+    /// Lets the import expire instead of ending it. The leader then refunds the quota charges of its upload.
     pub(crate) fn let_expire(&self) {
         self.expires.store(true, Ordering::Relaxed);
     }

@@ -9,15 +9,15 @@ use crate::read::read_error::ReadError;
 /// The result of collecting one page of unpinned blocks.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GcPage {
-    /// Blocks made invisible.
+    /// The number of blocks removed from the catalog.
     pub blocks: u64,
-    /// Their total length in bytes.
+    /// The total size of these blocks in bytes.
     pub bytes: u64,
     /// Start of the next page; `None` after the last page.
     pub next: Option<Multihash>,
 }
 
-/// Why a page wasn't collected, or only in part.
+/// Why garbage collection of a page of blocks failed, or was only partly done.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum GcPageError {
@@ -31,7 +31,7 @@ pub enum GcPageError {
     /// A [catalog audit](crate::Node::catalog_audit) has found that the members' catalogs differ or have wrong counts.
     #[error("garbage collection is stopped: the members' catalogs differ or have wrong counts; see `blockraft status`")]
     Suspect,
-    /// The outcome for a block is unknown.
+    /// A GC command failed, so it may be unknown whether a block was deleted.
     #[error(transparent)]
     Write(#[from] WriteError),
     /// The blocks couldn't be listed.

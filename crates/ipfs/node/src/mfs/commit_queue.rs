@@ -51,7 +51,7 @@ impl CommitPermit {
             let nodes = if !queue.nodes.contains(&own) {
                 [queue.nodes.as_slice(), &[own]].concat()
             } else if since.elapsed() >= QUEUE_TIMEOUT {
-                // The first node may be dead.
+                // Remove the first node from the queue: it has exceeded the timeout, and may be dead.
                 queue.nodes.iter().skip(1).copied().collect()
             } else {
                 let applied = runtime::ordered(node.shared.driver.wait_applied(queue.read_at.next()));
@@ -124,7 +124,8 @@ fn name() -> Label {
     Label::new(ReservedReferenceKind::MfsQueue.prefix()).expect("the name fits into a label")
 }
 
-/// After one lost race, a change waits in the queue. Further losses are rare.
+/// The maximum number of attempts to commit an MFS change. After losing one race, a change waits in the commit queue,
+/// so further losses are rare.
 pub(crate) const ATTEMPTS_MAX: usize = 64;
 
 /// How long the first node may take before the next one removes that node from the queue.

@@ -1,4 +1,4 @@
-//! Applies the waiting changes one after the other in memory, and commits only the last root.
+//! Group commit for MFS: applies the waiting changes one after the other in memory, and commits only the final root.
 
 use blockraft_blocks::{Block, Cid};
 use blockraft_catalog::{DagOutcome, MfsCommit, PinId, ReferenceTarget, RequestCommand};
@@ -19,8 +19,8 @@ use crate::node::Node;
 use crate::node::blocks::{driven, foreign_outcome};
 use crate::runtime;
 
-/// Tries a change without an import. If there is a `payer`, it puts the new blocks, and the change is committed
-/// separately.
+/// Tries to commit a small MFS change without opening an import. If there is a `payer`, the new blocks are put through
+/// it, and the change gets a commit of its own.
 pub(crate) fn submit<'a>(
     node: &'a Node,
     edit: MfsEdit,
@@ -56,7 +56,7 @@ struct MfsCommitter {
 }
 
 impl MfsCommitter {
-    /// Commits until no change waits.
+    /// Commits groups of MFS changes until the inbox is empty.
     async fn serve(mut self) {
         let inbox = &self.node.shared.mfs_inbox;
         while let Some(first) = inbox.first() {
@@ -75,7 +75,8 @@ impl MfsCommitter {
 }
 
 impl Drop for MfsCommitter {
-    /// The task runs on a caller's runtime, which may end before the node does.
+    /// If the task was cancelled, hands the waiting jobs back to their callers. The task runs on a caller's runtime,
+    /// which may shut down before the node does.
     fn drop(&mut self) {
         while !self.is_done
             && let Some(job) = self.node.shared.mfs_inbox.first()
@@ -85,16 +86,17 @@ impl Drop for MfsCommitter {
     }
 }
 
-/// The changes of one commit.
+/// The MFS changes that are committed together.
 struct CommitGroup<'a> {
     node: Node,
     payer: Option<&'a dyn BlockAccess>,
-    /// Each job with its refusal in the latest attempt.
+    /// Each job, with the error if its change was rejected in the latest attempt.
     jobs: Vec<(MfsJob, Option<MfsError>)>,
 }
 
 impl CommitGroup<'_> {
-    /// Returns the number of callers: those that got a response, plus those that queued up meanwhile.
+    /// Commits the group, and responds to its callers. Returns the number of those callers, plus those that queued up
+    /// meanwhile.
     async fn run(mut self) -> usize {
         let ended = self.commit_with_permit().await;
         if let Err(halt @ (CommitFailure::Read(_) | CommitFailure::Write(WriteError::NotProposed { .. }))) = &ended {
@@ -112,7 +114,8 @@ impl CommitGroup<'_> {
         callers
     }
 
-    /// Returns the pin of the former root, if it is still being released.
+    /// Takes the commit permit and commits the group, retrying after lost races. Returns the pin of the former root, if
+    /// it is still being released.
     async fn commit_with_permit(&mut self) -> Result<Option<PinId>, CommitFailure> {
         let mut permit = CommitPermit::take(&self.node).await.map_err(CommitFailure::Write)?;
         for _ in 0..ATTEMPTS_MAX {
@@ -133,7 +136,8 @@ impl CommitGroup<'_> {
         Err(CommitFailure::Deferred)
     }
 
-    /// Applies the jobs, and takes more from the inbox until the commit is full. `None` if all are refused.
+    /// Builds a commit and its new blocks by applying the jobs to the root `before`, taking more from the inbox until
+    /// the commit is full. Returns `None` if all jobs are rejected.
     async fn build(&mut self, before: Option<Cid>) -> Result<Option<(MfsCommit, Vec<Block>)>, CommitFailure> {
         let stage = InMemoryBlockStaging::new(&self.node);
         let mut draft = MfsDraft::new(&stage, before.clone());
@@ -157,7 +161,8 @@ impl CommitGroup<'_> {
                 }
                 applied => self.jobs.push((job, applied.err())),
             }
-            // A large directory takes a long time, and this thread may also have to send heartbeats.
+            // Yield after each change: editing a large directory takes a long time, and this thread may also have to
+            // send heartbeats.
             yield_now().await;
         }
         if self.jobs.is_empty() {
@@ -207,7 +212,8 @@ impl CommitGroup<'_> {
             WriteError::NotProposed { .. } | WriteError::Unknown { .. } | WriteError::Stopping => {
                 CommitFailure::Put(BlockAccessError::new("putting blocks", error))
             }
-            // For example, a block over the size limit, which only one of the changes has caused.
+            // Let each change retry separately: the error, such as a block over the size limit, may be due to only one
+            // of them.
             _ => CommitFailure::Deferred,
         });
         match done.transpose().inspect_err(note) {

@@ -1,4 +1,4 @@
-//! The small changes that wait for this node's next commit.
+//! The queue of small MFS changes that wait for this node's next commit.
 
 use std::collections::VecDeque;
 
@@ -15,16 +15,16 @@ use crate::read::read_error::ReadError;
 /// The waiting changes. Each has a waiting caller, which limits their number.
 #[derive(Default)]
 pub(crate) struct MfsInbox {
-    /// The oldest in front; `None` while no task serves them.
+    /// The waiting jobs, oldest first; `None` while no commit task is running.
     jobs: Mutex<Option<VecDeque<MfsJob>>>,
     arrival: Notify,
 }
 
-/// A change and its caller.
+/// An MFS change, with the channel for responding to its caller.
 pub(crate) struct MfsJob {
     pub(crate) edit: MfsEdit,
     pub(crate) only_adds: bool,
-    /// The links of copied content that no pin holds.
+    /// The DAG links of the copied content that isn't pinned yet, which the commit has to record.
     pub(crate) links: Vec<(DagNodeId, Vec<DagNodeId>)>,
     pub(crate) caller: oneshot::Sender<JobOutcome>,
 }
@@ -37,7 +37,7 @@ pub(crate) enum MfsEdit {
 
 /// The outcome of an MFS job.
 pub(crate) enum JobOutcome {
-    /// The job was committed. Holds the pin of the former root, if that pin is still being released.
+    /// The job was committed. Contains the pin of the former root, if that pin is still being released.
     Done(Option<PinId>),
     Refused(MfsError),
     Halted(CommitFailure),
@@ -46,7 +46,7 @@ pub(crate) enum JobOutcome {
 /// Why a commit isn't known to have happened.
 #[derive(Clone, Debug)]
 pub(crate) enum CommitFailure {
-    /// No effect: the change needs an import.
+    /// Nothing was changed. The caller has to retry on the path for large changes, which opens an import.
     Deferred,
     Read(ReadError),
     Put(BlockAccessError),
@@ -54,7 +54,8 @@ pub(crate) enum CommitFailure {
 }
 
 impl MfsInbox {
-    /// Returns true if the caller has to start a task that takes jobs until [`first`](Self::first) has none.
+    /// Queues a job. Returns true if no commit task is running: the caller then has to start one, which takes jobs
+    /// until [`first`](Self::first) returns `None`.
     pub(crate) fn push(&self, job: MfsJob) -> bool {
         let mut jobs = self.jobs.lock();
         let is_unserved = jobs.is_none();
@@ -65,7 +66,7 @@ impl MfsInbox {
         is_unserved
     }
 
-    /// The first job of the next commit. `None` ends the task.
+    /// Takes the first job of the next commit. After `None`, the commit task has to exit.
     pub(crate) fn first(&self) -> Option<MfsJob> {
         let mut jobs = self.jobs.lock();
         let first = jobs.as_mut()?.pop_front();
@@ -75,7 +76,7 @@ impl MfsInbox {
         first
     }
 
-    /// The oldest job, for a commit under construction.
+    /// Takes the oldest waiting job, to add it to the commit that is being built.
     pub(crate) fn further(&self) -> Option<MfsJob> {
         self.jobs.lock().as_mut()?.pop_front()
     }

@@ -62,10 +62,10 @@ pub enum NodeMfsError {
     /// The root can't be read.
     #[error("reading the MFS root")]
     Read(#[from] ReadError),
-    /// A write isn't known to have happened.
+    /// A write failed, or its outcome is unknown.
     #[error(transparent)]
     Write(#[from] WriteError),
-    /// Other changes won every race.
+    /// Every attempt to commit the change lost a race against a concurrent change.
     #[error("the MFS change conflicted with concurrent changes {ATTEMPTS_MAX} times in a row; try again")]
     Contended,
 }
@@ -94,7 +94,7 @@ impl Mfs {
         Ok(MfsDraft::new(blocks, self.node.mfs_root().await?).adding_only(self.only_adds))
     }
 
-    /// Applies a change to the latest root. `blocks` has to be an access to this cluster.
+    /// Applies a change to the latest root. `blocks` has to read and write the blocks of this same cluster.
     ///
     /// # Errors
     /// See [`NodeMfsError`]. Only after [`WriteError::Unknown`], or if the future is dropped, may the change have happened.
@@ -143,14 +143,15 @@ impl Mfs {
         self.in_import(Box::pin(replace)).await
     }
 
-    /// Ends the import. Dropping the value does so in the background.
+    /// Ends the import that protects this handle's blocks, if there is one. Dropping the handle does so in the
+    /// background.
     pub async fn close(self) {
         if let Some(keeping) = self.keeping {
             keeping.end().await;
         }
     }
 
-    /// Returns false, without an effect, if the change needs an import.
+    /// Tries the fast path for small changes. Returns false, without changing anything, if the change needs an import.
     async fn try_small(&self, blocks: &dyn BlockAccess, edit: MfsEdit) -> Result<bool, NodeMfsError> {
         let may_free = match &edit {
             MfsEdit::Change(change) => {
@@ -196,7 +197,8 @@ impl Mfs {
                 if !matches!(changed, Err(NodeMfsError::Change(MfsError::Overtaken))) {
                     break;
                 }
-                // Other changes can proceed meanwhile.
+                // Another change modified the file, so redo the write on its new version. No permit is held here, so
+                // other changes can proceed meanwhile.
                 let again = self.draft(blocks).await?.rewrite(written).await?;
                 changed = self.publish(blocks, &Change::Write(again)).await;
             }
@@ -206,14 +208,16 @@ impl Mfs {
 
     async fn publish(&self, blocks: &dyn BlockAccess, change: &Change) -> Result<(), NodeMfsError> {
         if !matches!(change, Change::Write(_)) {
-            // A dry run fetches lost and cold blocks without blocking other changes. A write has already read its path.
+            // Do a dry run before taking the commit permit, so that fetching blocks from peers or the bucket doesn't
+            // block other changes. A write has already read the blocks on its path.
             self.draft(blocks).await?.apply(change).await?;
         }
         let large = change.content().filter(|it| it.kind == EntryKind::Directory || it.total_size > EARLY_PIN_BYTES);
         self.move_root(blocks, MfsRootSource::Change(change), large.map(|content| &content.cid)).await
     }
 
-    /// Pinning `large` content for the first time is slow, so it happens before the commit permit is taken.
+    /// Commits a new MFS root. Pinning `large` content for the first time is slow, so it happens before the commit
+    /// permit is taken.
     async fn move_root(
         &self,
         blocks: &dyn BlockAccess,
@@ -226,13 +230,15 @@ impl Mfs {
         }
         let changed = self.change_with_permit(blocks, goal, &mut spent).await;
         for pin in spent {
-            // The catalog never releases the pin of the current root. If a release fails, the leader finishes it.
+            // Release the pins that are no longer needed. This is safe because the catalog never releases the pin of
+            // the current root. If a release fails, the leader finishes it.
             let _left_to_the_leader = self.node.release_pin(pin, RELEASE_TIME_MAX).await;
         }
         changed
     }
 
-    /// Adds the pins that the change has no more use for to `spent`.
+    /// Takes the commit permit and moves the root, retrying after lost races. Adds the pins that are no longer needed
+    /// to `spent`.
     async fn change_with_permit(
         &self,
         blocks: &dyn BlockAccess,
@@ -279,7 +285,8 @@ impl Mfs {
         let mut draft = MfsDraft::new(blocks, before).adding_only(self.only_adds);
         draft.apply(change).await?;
         let StoredMfsDraft { root, blocks, .. } = draft.store().await?;
-        // The pin would find the missing links too, but only after a wasted step.
+        // Record the links of the new blocks now. Pinning would discover that they are missing too, but only after a
+        // wasted step.
         try_join_all(blocks.iter().filter_map(DagNodeId::of).map(|dag_node| self.node.record_links(dag_node))).await?;
         Ok(root)
     }
@@ -299,7 +306,7 @@ enum MfsRootSource<'a> {
     Root(&'a Cid),
 }
 
-/// How often a long write is repeated because others changed its file.
+/// The maximum number of times that a large write is redone because a concurrent change modified its file.
 const REWRITES_MAX: usize = 8;
 
 /// Directories, and files larger than this, are pinned before the change takes the commit permit.

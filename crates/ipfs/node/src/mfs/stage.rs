@@ -1,4 +1,5 @@
-//! The blocks of a commit under construction: new blocks in memory, on top of this node's own copies.
+//! Stages the blocks of an MFS commit that is being built: new blocks stay in memory, and other blocks are read from
+//! this node's store.
 //!
 //! Staging never waits for a peer or a bucket, and gives each change a budget. So no change holds up the others.
 
@@ -18,11 +19,11 @@ use crate::pins::linking::links_of;
 pub(crate) struct InMemoryBlockStaging<'a> {
     node: &'a Node,
     new: Mutex<BTreeMap<Multihash, Block>>,
-    /// The blocks and bytes that were read or put on the present budget.
+    /// The numbers of blocks and bytes that were read or put since the budget was last reset.
     spent: Mutex<(usize, usize)>,
 }
 
-/// The new part of a DAG.
+/// The new blocks of a DAG, and their links.
 #[derive(Default)]
 pub(crate) struct StagedDag {
     pub(crate) blocks: Vec<Block>,
@@ -48,7 +49,7 @@ impl<'a> InMemoryBlockStaging<'a> {
         new.len() >= BLOCKS_MAX || new.values().map(|block| block.bytes().len()).sum::<usize>() >= BYTES_MAX
     }
 
-    /// The new blocks that `root` leads to; `None` if links can't be read.
+    /// Collects the new blocks that are reachable from `root`; `None` if their links can't be decoded.
     pub(crate) fn below(&self, root: &Cid) -> Option<StagedDag> {
         let new = self.new.lock();
         let mut staged = StagedDag::default();
@@ -66,8 +67,8 @@ impl<'a> InMemoryBlockStaging<'a> {
         Some(staged)
     }
 
-    /// The links of stored content, down to the sub-DAGs that pins hold; `None` if a block is absent, or beyond the
-    /// budget.
+    /// Collects the links of the stored DAG `content`, skipping sub-DAGs that are already pinned. Returns `None` if a
+    /// block is absent, or the budget is exceeded.
     pub(crate) async fn unheld_links(&self, content: &Cid) -> Option<Vec<(DagNodeId, Vec<DagNodeId>)>> {
         let shared = &self.node.shared;
         let mut ahead = vec![DagNodeId::of(content)?];
@@ -98,7 +99,7 @@ impl<'a> InMemoryBlockStaging<'a> {
         Ok(block)
     }
 
-    /// Counts one block.
+    /// Charges one block of `length` bytes to the budget, and fails if that exceeds it.
     fn spend(&self, length: usize) -> Result<(), BlockAccessError> {
         let (blocks, bytes) = &mut *self.spent.lock();
         (*blocks, *bytes) = (*blocks + 1, *bytes + length);
@@ -133,6 +134,7 @@ impl BlockAccess for InMemoryBlockStaging<'_> {
     }
 }
 
-/// The block budget of one change, and of the new directories of a commit.
+/// The maximum numbers of blocks and bytes that one change may read or put. The same limits apply to the new
+/// directories of a commit.
 const BLOCKS_MAX: usize = 160;
 const BYTES_MAX: usize = 4 << 20;

@@ -13,9 +13,10 @@ use crate::node::Node;
 use crate::read::read_error::ReadError;
 
 impl Node {
-    /// Carries out a request of a backup. A dump has every write that was acknowledged before its first page.
+    /// Handles a backup client's request. A catalog dump includes every write that was acknowledged before its first
+    /// page was requested.
     ///
-    /// For administrators only: pages have the records of tokens, and blocks may be deleted ones.
+    /// For administrators only: the pages contain the records of tokens, and deleted blocks can be read.
     ///
     /// # Errors
     /// See [`ReadError`]. During a [catalog alarm](Self::catalog_audit), a member serves pages only if the alarm names
@@ -57,8 +58,8 @@ impl Node {
         }
     }
 
-    /// Reads a block from this node's store, even if it has no catalog row, or else from the bucket. A bucket failure
-    /// is an error; a damaged pack yields `None`.
+    /// Reads a block from this node's store, even if it is no longer in the catalog, or else from the bucket. A bucket
+    /// failure is an error; a damaged pack yields `None`.
     async fn stored_copy(&self, name: Multihash) -> Result<Option<Bytes>, ReadError> {
         let reader = &self.shared.reader;
         let deadline = reader.deadline();
@@ -69,7 +70,8 @@ impl Node {
             let asking = Box::pin(self.is_gone_from_pack(name));
             reader.cache.while_moving(deadline, reader.limits.request_timeout, asking).await == Some(true)
         };
-        // The usual read waits for the peers, which takes too long for a whole pack.
+        // If the block's pack is known to be damaged, read only the local copy. The usual read waits for the peers,
+        // which would take too long for all blocks of a pack.
         let is_suspect = reader.rows.located(&name).is_ok_and(|at| at.is_some_and(|at| at.pack.is_damaged));
         let copy = if is_suspect && is_gone().await {
             reader.copy(name, reader.deadline()).await
@@ -92,5 +94,6 @@ impl Node {
     }
 }
 
-/// Concurrent reads of one request: neighbours in a pack share a GET only if they are read at the same time.
+/// The maximum number of concurrent block reads per backup request, if there is a bucket. Adjacent blocks in a pack
+/// share a GET only if they are read at the same time.
 const COLD_READS_MAX: usize = 512;

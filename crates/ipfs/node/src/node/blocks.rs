@@ -31,7 +31,8 @@ impl Node {
     /// isn't intact, the bytes are written again, here and wherever they are missing.
     ///
     /// Waits while too much is being put. Retries only if the command was certainly not proposed. Dropping the future
-    /// leaves the outcome open: the put may happen or not, and staged bytes are reclaimed unless an entry names them.
+    /// leaves the outcome open: the put may happen or not, and staged bytes are reclaimed unless a log entry refers to
+    /// them.
     ///
     /// # Errors
     /// See [`WriteError`], which says whether the put may be repeated.
@@ -77,7 +78,8 @@ impl Node {
         Ok(session)
     }
 
-    /// Carries out a command without session or payload, and returns its number within the entry.
+    /// Commits a command that has neither a session nor a payload. Also returns the command's index within its log
+    /// entry.
     pub(crate) async fn command(&self, command: Command) -> Result<(Written, u32), WriteError> {
         let (written, number) = self.shared.writer.command(command).await?;
         self.shared.reader.freshness.returned(written.position);
@@ -168,7 +170,7 @@ impl Node {
         ReadBatch::begin(self.shared.reader.clone(), multihashes, consistency).await
     }
 
-    /// Whether this node lists all the blocks, and its store has a copy of each with the right checksum.
+    /// Whether this node's catalog has all the blocks, and its store has a copy of each with the right checksum.
     ///
     /// Reads the copies, but takes no read index: only a [batch](Self::batch) tells whether the blocks are present.
     /// `false` doesn't prove that a copy is damaged: a block may not be stored yet, the store may keep no checksums, or
@@ -236,7 +238,7 @@ impl Node {
     /// A page of at most `limit` (1 to 1,000) visible blocks after `after`, in the order of multihashes.
     ///
     /// A block that is present throughout the listing appears exactly once, but the pages together aren't a snapshot.
-    /// Pass the position of a page into the next call.
+    /// Pass a page's log position in the `consistency` of the next call.
     ///
     /// # Errors
     /// As [`get`](Self::get).
@@ -259,9 +261,9 @@ impl Node {
 
     /// The latencies of each stage of the client puts at this node since it started.
     ///
-    /// `put` is a whole put. `room` is the wait caused by backpressure. `copies` ends when a majority has the bytes on
-    /// disk (not for inlined blocks), `entry` when a majority has the log entry on disk and this node has applied it.
-    /// `block_write` and `log_write` are the node's own synced writes, for puts through any node.
+    /// `put` is the total time of a put. `room` is the wait caused by backpressure. `copies` ends when a majority has
+    /// the bytes on disk (not for inlined blocks), `entry` when a majority has the log entry on disk and this node has
+    /// applied it. `block_write` and `log_write` are the node's own synced writes, for puts through any node.
     #[must_use]
     pub fn put_times(&self) -> PutStageLatencies {
         self.shared.put_timer.times()
@@ -276,8 +278,8 @@ impl Node {
         self.shared.writer.inlining.keep_short(is_on);
     }
 
-    /// The approximate number of block bytes, of any blocks, that the peers have received from this node. Only an
-    /// increase is meaningful.
+    /// A progress counter for slow puts: the approximate number of bytes that peers have received from this node, for
+    /// all blocks and not only these. Only an increase is meaningful.
     ///
     /// `None` unless a put of one of these blocks is still waiting for transfers to peers after the request timeout.
     #[must_use]
@@ -362,7 +364,8 @@ impl Node {
         Ok(self.once(request_id, command.into()).await?.settled.into())
     }
 
-    /// Like [`command_once`](Self::command_once), for a request command.
+    /// Like [`command_once`](Self::command_once), for a `RequestCommand`. If the command moves a reference, also
+    /// records the time and pins the new target.
     pub(crate) async fn request(
         &self,
         request_id: Option<RequestId>,
@@ -404,7 +407,7 @@ impl Node {
         }
     }
 
-    /// The current session, or a new one.
+    /// Returns the node's session in `own`, after opening a new one if there is no usable one.
     pub(crate) async fn own_session(&self, own: &OwnSession) -> Result<Arc<PendingSessionWrites>, WriteError> {
         let mut own = timeout(self.shared.request_timeout, own.lock()).await.map_err(|_| self.unwritten())?;
         if let Some(register) = own.as_ref().filter(|register| register.is_usable()) {
@@ -412,7 +415,8 @@ impl Node {
         }
         match Box::pin(self.open_session()).await {
             Ok(session) => Ok(Arc::clone(own.insert(Arc::new(PendingSessionWrites::new(session))))),
-            // The caller's write hasn't begun.
+            // Only the outcome of opening the session is unknown. The caller's write hasn't begun, so report it as not
+            // proposed.
             Err(WriteError::Unknown { .. }) => Err(self.unwritten()),
             Err(error) => Err(error),
         }

@@ -30,7 +30,7 @@ use crate::runtime;
 use crate::write::writer::CommandWriter;
 
 impl Node {
-    /// Counts the blocks that [`collect`](Self::collect) would take on the same page.
+    /// Counts the blocks that [`collect`](Self::collect) would delete on the same page.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -40,7 +40,8 @@ impl Node {
         Ok(GcPage { blocks: page.rows.len() as u64, bytes, next: page.next })
     }
 
-    /// Makes unpinned blocks invisible, on a page of at most `limit` rows of the listing after `after`.
+    /// Garbage collects the unpinned blocks on one page of the block listing: at most `limit` records, starting after
+    /// `after`.
     ///
     /// Writes continue meanwhile. **Every block that isn't pinned is deleted**, even a block put a moment ago. Blocks
     /// that were put or found during an [import](Self::open_import) that is still open are kept. Nothing is deleted
@@ -53,7 +54,8 @@ impl Node {
         self.collect_page(after, self.page_to_collect(after, limit).await?).await
     }
 
-    /// Collects a page like [`collect`](Self::collect). Also counts the spared blocks, and names the removed ones.
+    /// Collects a page like [`collect`](Self::collect). Also counts the spared blocks, and returns the multihashes of
+    /// the removed ones.
     ///
     /// # Errors
     /// See [`GcPageError`].
@@ -75,7 +77,8 @@ impl Node {
         let mut removed = Vec::new();
         let collected = self.collect_page(after, page).await?;
         sweep.next = collected.next;
-        // If fewer blocks were collected, check the rows: blocks were spared, or a leader change repeated the command.
+        // If the command reports fewer blocks than were listed, look up which ones remain: some were spared, or a
+        // leader change repeated the command.
         let is_complete = collected.blocks == unpinned.len() as u64;
         let names = if is_complete { Vec::new() } else { unpinned.iter().map(|(name, _)| *name).collect() };
         let look = move |rows: &CatalogReader<_>| rows.visible_many(&names);
@@ -96,7 +99,8 @@ impl Node {
         Ok(ReadResponse { value: (sweep, removed), position })
     }
 
-    /// An unpin that a failover interrupts returns while its pin still holds blocks. The first page finishes such pins.
+    /// Reads a page of unpinned blocks for GC. Before the first page, it advances the release of removed pins, since an
+    /// unpin that a failover interrupted returns while its pin still protects blocks.
     async fn page_to_collect(
         &self,
         after: Option<Multihash>,
@@ -127,7 +131,7 @@ impl Node {
             // A page always fits in one command. The first page sends a command even if it is empty, so that imports
             // that are opened later protect only the blocks that they find.
             let names = Names::new(Vec::from_iter(unneeded)).unwrap_or_default();
-            // A block that is put again after this read is kept.
+            // The `before` index spares any block that was put again after this page was read.
             let command = DagCommand::CollectOlder { names, before: position.index.next() };
             match self.dag_command(command).await?.0 {
                 DagOutcome::Collected { blocks, bytes } => Ok(GcPage { blocks: blocks.into(), bytes, next: page.next }),
@@ -142,12 +146,13 @@ impl Node {
 }
 
 impl Node {
-    /// Sets whether and how fast this node collects blocks while it leads. Use the same policy on all nodes.
+    /// Sets whether and how fast this node garbage collects blocks while it is the leader. Use the same policy on all
+    /// nodes.
     pub fn set_gc_policy(&self, policy: GcPolicy) {
         *self.shared.gc.policy.lock() = policy;
     }
 
-    /// The policy of this node.
+    /// This node's garbage collection policy.
     #[must_use]
     pub fn gc_policy(&self) -> GcPolicy {
         *self.shared.gc.policy.lock()
@@ -159,7 +164,7 @@ impl Node {
         self.shared.gc.begun.elapsed()
     }
 
-    /// Counts the unpinned blocks on a page of at most `limit` rows of the listing after `after`.
+    /// Counts the unpinned blocks on one page of the block listing: at most `limit` records, starting after `after`.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -181,8 +186,8 @@ impl Node {
 }
 
 impl Node {
-    /// Names the pin behind this node's last [`GcPageError::Pinning`], and the command that ends the pause. `None` if
-    /// that pin is gone, or a GC has succeeded since.
+    /// Returns a message that identifies the pin that caused this node's last [`GcPageError::Pinning`], and the command
+    /// that ends the pause. `None` if that pin is gone, or a GC has succeeded since.
     pub async fn gc_pause(&self) -> Option<String> {
         self.shared.reader.pause_advice().await
     }
@@ -231,7 +236,7 @@ impl Node {
 
     /// Renews the lease of an import, whichever node opened the import.
     ///
-    /// An [`Import`] does so by itself. The call is for servers whose clients hold imports.
+    /// An [`Import`] does so by itself. This method is for servers that renew imports on behalf of their clients.
     ///
     /// # Errors
     /// See [`ImportError`].
@@ -279,13 +284,15 @@ impl Node {
 //
 // The catalog records an *origin* for each block that an owner with a quota adds, until anybody else stores the block.
 // While such a block is neither pinned nor charged, it is that owner's garbage. Open imports, incomplete pins and the
-// catalog alarm protect it as usual. Any client's import can therefore delay the deletion, so an owner is refused for its
-// garbage only at a much higher limit. The thresholds are not part of the replicated rules.
+// catalog alarm protect it as usual. Any client's import can therefore delay the deletion, so an owner's uploads are
+// refused because of its garbage only at a much higher limit. The thresholds are not part of the replicated rules.
 impl Node {
-    /// No garbage is over the limit while all owners together have at most `shared_bytes`.
+    /// Classifies how much space an owner uses outside its quota. Its garbage never counts as over the limit while the
+    /// garbage of all owners together is at most `shared_bytes`.
     pub(crate) async fn waste_level(&self, owner: &Owner, shared_bytes: u64) -> Result<UnchargedBytesLevel, ReadError> {
         let (quota, waste) = self.quota_and_waste(owner).await?;
-        // Unpinning resets a block's age only after the cluster's first GC command, so that command comes early.
+        // Report `High` early if the cluster has never run GC, which triggers its first GC command. Only after that
+        // command does unpinning reset a block's age.
         let needs_ages = waste.garbage_bytes > quota && self.shared.reader.rows.collects_since().is_none();
         Ok(match level(quota, waste) {
             UnchargedBytesLevel::Tolerated if needs_ages => UnchargedBytesLevel::High,
@@ -303,21 +310,22 @@ impl Node {
         let reader = &self.shared.reader;
         let mut after = None;
         self.collect_nothing().await?;
-        // A lagging replica would overlook incomplete pins.
+        // Catch up with a linearizable read first: a lagging replica would overlook incomplete pins.
         reader.look_up(Consistency::Linearizable, CatalogReader::cluster_version).await?;
         let Some(through) = self.excess_through(owner).await? else { return Ok(()) };
         loop {
             let name = owner.clone();
             let ValueAtLogPosition { position, value: BlockRowPage { mut rows, next } } =
                 reader.read_aside(move |rows| rows.garbage(&name, after)).await?;
-            // The catalog would spare the blocks of imports too. Leaving them out saves log entries.
+            // Leave out the blocks that open imports protect. The catalog would spare them anyway, but this saves log
+            // entries.
             let imports = reader.read_aside(CatalogReader::imports).await?.value;
             let through = imports.iter().map(|(import, _)| import.opened.previous()).fold(through, Ord::min);
             rows.retain(|(_, row)| row.created.index <= through);
             if !rows.is_empty() {
                 self.delete_garbage(owner, after, ValueAtLogPosition { position, value: BlockRowPage { rows, next } })
                     .await?;
-                // The next check has to see the deletion.
+                // Catch up, so that the next check of the owner's garbage sees this deletion.
                 reader.look_up(Consistency::Linearizable, CatalogReader::cluster_version).await?;
             }
             after = next;
@@ -336,7 +344,8 @@ impl Node {
         after: Option<Multihash>,
     ) -> Result<(GcPageResult, Vec<Multihash>), GcPageError> {
         if after.is_none() {
-            // Usage that an earlier release recorded is converted when the cluster version is raised.
+            // Wait for the newest cluster version, because raising it converts the usage that an earlier release
+            // recorded.
             self.require_version(ClusterVersion::NEWEST).await?;
             let record = self.owner(owner, Consistency::Linearizable).await?.value;
             if record.is_none_or(|record| record.usage.uploaded_blocks == 0) {
@@ -376,7 +385,7 @@ impl Node {
                 record.about(|| [format!("{blocks} blocks"), format!("{bytes} bytes")]);
                 record.end(|| "done".to_owned());
             }
-            // The outcome is logged as unknown.
+            // Leave the record unfinished, so that the audit log shows the outcome as unknown.
             Err(GcPageError::Write(_)) => {}
             Err(GcPageError::Held | GcPageError::Pinning | GcPageError::Suspect | GcPageError::Read(_)) => {
                 record.discard();
@@ -385,7 +394,8 @@ impl Node {
         collected.map(drop)
     }
 
-    /// The age, as a log index, of the newest garbage that has to be deleted.
+    /// Returns the log index up to which the owner's garbage has to be deleted, oldest first; `None` if nothing has to
+    /// be deleted.
     async fn excess_through(&self, owner: &Owner) -> Result<Option<LogIndex>, ReadError> {
         let (quota, waste) = self.quota_and_waste(owner).await?;
         if level(quota, waste) == UnchargedBytesLevel::Tolerated {
@@ -415,8 +425,9 @@ impl Node {
         }
     }
 
-    /// An owner without a quota gets the largest possible one. So does an owner with a quota of 0 or below its usage: it
-    /// can add nothing, and must not lose its garbage by trying.
+    /// Reads an owner's quota, and the bytes that it uses outside of it. The quota is `u64::MAX` if the owner has none,
+    /// and also if it is 0 or below the usage: such an owner can add nothing, and a failed attempt must not delete its
+    /// garbage.
     async fn quota_and_waste(&self, owner: &Owner) -> Result<(u64, BytesOutsideQuota), ReadError> {
         let owner = owner.clone();
         let read =
@@ -433,7 +444,7 @@ async fn keep(writer: CommandWriter, lease: Duration, import: ImportId) {
     let mut pause = period;
     loop {
         sleep(pause).await;
-        // Skip the queue, because a backlog of puts may outlast the lease.
+        // Bypass the write queue, because a backlog of puts may outlast the lease.
         let kept = writer.run_urgently(Command::KeepImport { import }).await;
         pause = match kept.and_then(|written| Ok(KeepImportOutcome::try_from(written.outcome)?)) {
             Ok(KeepImportOutcome::Kept) => period,
@@ -447,7 +458,7 @@ async fn keep(writer: CommandWriter, lease: Duration, import: ImportId) {
     }
 }
 
-/// How an owner's [waste](blockraft_catalog::BytesOutsideQuota) compares with its quota.
+/// How the [bytes that an owner uses outside its quota](blockraft_catalog::BytesOutsideQuota) compare with that quota.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum UnchargedBytesLevel {
     Tolerated,
@@ -480,10 +491,12 @@ const KEPT_PER_LEASE: u32 = 4;
 /// Pause after a failed renewal.
 const KEEP_IMPORT_PAUSE: Duration = Duration::from_secs(1);
 
-/// The tolerated garbage, in multiples of the quota. A deletion reads all of it, so it should free a large part.
+/// How much garbage an owner may have before some is deleted, in multiples of its quota. A deletion scans all of the
+/// garbage, so it should free a large part.
 const GARBAGE_QUOTAS_MAX: u64 = 2;
 
-/// The maximum number of log entries whose garbage is kept, which limits the memory use of a deletion.
+/// The maximum number of distinct log entries whose garbage a deletion spares. The deletion tracks each of them in
+/// memory.
 const AGES_MAX: usize = 1 << 16;
 
 /// The maximum size of an owner's incomplete pin requests, in multiples of its quota; beyond it, the owner may not

@@ -28,9 +28,9 @@ use crate::peers::reports;
 use crate::peers::reports::{REQUESTS_MAX, ReportRequest};
 use crate::runtime;
 
-// The health of this node's disk and copies, and the members that are out of space.
+// The health of this node's disk and block copies, and the members that are out of space.
 impl Node {
-    /// The health of this node's disk and copies. Waits half a second at most for the disk.
+    /// The health of this node's disk and block copies. Waits half a second at most for the disk.
     pub async fn health(&self) -> NodeHealth {
         let mut health = NodeHealth::default();
         let (free_bytes, awaits_copies) = tokio::join!(
@@ -47,9 +47,10 @@ impl Node {
         health
     }
 
-    /// Reports the disk as full if no large block fits beside the store's reserve, until a probe finds space.
+    /// Reports the disk as full if a large block wouldn't fit in addition to the `reserve_bytes` that the store keeps
+    /// free. The report lasts until a probe finds space.
     ///
-    /// Call this method at a start. Otherwise the node learns of a full disk only from the next write that fails.
+    /// Call this method at startup. Otherwise the node learns of a full disk only from the next write that fails.
     #[doc(hidden)]
     pub async fn check_free_space(&self, reserve_bytes: u64) {
         let needed = reserve_bytes.saturating_add(LARGE_BLOCK_BYTES.into());
@@ -65,7 +66,8 @@ impl Node {
         let _has_space = timeout(DISK_STALL_TIMEOUT, is_reported).await;
     }
 
-    /// From now on, the node isn't ready, and `can-stop` doesn't rely on it. It continues to work as a full member.
+    /// Announces a coming shutdown: the node fails readiness checks from now on, and `can-stop` no longer counts on it.
+    /// It continues to work as a full member.
     #[doc(hidden)]
     pub fn announce_shutdown(&self) {
         self.shared.is_shutting_down.store(true, Ordering::Relaxed);
@@ -84,8 +86,8 @@ impl Node {
         }
     }
 
-    /// Whether a needed copy is under repair. A cold read that asks the peers opens a repair too, but a block in an
-    /// intact pack needs no copy.
+    /// Whether a block copy that this node needs is being repaired. Blocks in an intact pack don't count: reading one
+    /// from peers starts a repair too, but it needs no local copy.
     async fn awaits_copies(&self) -> bool {
         let reader = &self.shared.reader;
         let repairs = self.shared.exchange.borrow().repairs;
@@ -111,7 +113,8 @@ impl Node {
         full
     }
 
-    /// As [`Status::reserve`](crate::Status::reserve), but a [full](Self::full_members) voter counts as far behind.
+    /// The quorum's safety margin, as in [`Status::reserve`](crate::Status::reserve), except that a voter with a [full
+    /// disk](Self::full_members) counts as lagging far behind.
     #[must_use]
     pub fn reserve(&self) -> Option<blockraft_node_core::payloads::QuorumSafetyMargin> {
         let status = self.status();
@@ -123,7 +126,7 @@ impl Node {
 
 // This node's report for the health verdict, which clients and other members ask for.
 impl Node {
-    /// This node's report. Needs no quorum, and waits half a second at most for the disk and the bucket.
+    /// Builds this node's health report. Needs no quorum, and waits half a second at most for the disk and the bucket.
     #[doc(hidden)]
     pub async fn report(&self) -> MemberReport {
         let (health, audit, is_replaced, keys) = futures::join!(
@@ -242,7 +245,7 @@ impl Node {
             is_replaced: None,
             read: Ok(()),
         };
-        // The status is a few ticks old.
+        // Use the current leader, since the one in the status is a few ticks old.
         facts.group.leader = self.current_leader();
         if self.is_shutting_down() {
             facts.read = Err("the node is shutting down".to_owned());
@@ -267,7 +270,8 @@ impl Node {
         facts.check()
     }
 
-    /// Members announce a full disk, but not a stalled one. Only a node that is stalled itself needs to ask them.
+    /// If this node's store is stalled, returns all members whose store isn't working. They have to be asked, because
+    /// members announce a full disk, but not a stalled one.
     async fn also_stalled(&self, own: StoreHealth) -> Vec<NodeId> {
         if own != StoreHealth::Stalled {
             return Vec::new();
@@ -279,7 +283,7 @@ impl Node {
     }
 
     async fn cluster_health_unless(&self, is_recent: impl Fn(&ClusterHealth) -> bool) -> Arc<ClusterHealth> {
-        // Held during the round, so that a node has one round at a time.
+        // Keep the lock while collecting the reports, so that the node runs only one collection at a time.
         let mut latest = self.shared.cluster_health.lock().await;
         if let Some(health) = latest.as_ref().filter(|health| is_recent(health)) {
             return Arc::clone(health);
@@ -313,7 +317,7 @@ impl Node {
         seen
     }
 
-    /// The reports that arrive within `time_max`.
+    /// Asks `peers` for their health reports, and returns those that arrive within `time_max`.
     async fn ask_peers(&self, peers: &[PeerStatus], time_max: Duration) -> BTreeMap<NodeId, NodeObservation> {
         let transport = &self.shared.transport;
         let (round, mut responses) = self.shared.report_router.begin_round(peers.len());
@@ -343,7 +347,7 @@ impl Node {
     }
 }
 
-/// Responds to the other members' requests. Requests that arrive together share a report.
+/// Responds to the other members' requests for this node's health report. Requests that arrive together share a report.
 pub(crate) async fn serve_reports(shared: Weak<NodeState>, mut requests: mpsc::Receiver<ReportRequest>) {
     let mut waiting = Vec::new();
     while requests.recv_many(&mut waiting, REQUESTS_MAX).await > 0 {
@@ -389,11 +393,13 @@ const DISK_TIMEOUT: Duration = Duration::from_millis(500);
 
 const SHARED_FOR: Duration = Duration::from_secs(1);
 
-/// A member with a stalled disk needs half a second for a report, and may be building an earlier one.
+/// The base timeout for the peers' health reports. A member with a stalled disk needs half a second for a report, and
+/// may still be building an earlier one.
 const REPORT_TIMEOUT: Duration = Duration::from_millis(1_500);
 
-/// A round and a read must fit into Prometheus's default scrape timeout of ten seconds.
+/// The maximum timeout for the peers' health reports. Collecting them and one linearizable read must together fit into
+/// Prometheus's default scrape timeout of ten seconds.
 const REPORT_TIMEOUT_MAX: Duration = Duration::from_secs(4);
 
-/// Supervisors usually give up after a second.
+/// The time limit of a readiness check. Supervisors usually give up after a second.
 const READY_TIMEOUT: Duration = Duration::from_millis(900);

@@ -30,8 +30,8 @@ use crate::scrub::state::{BlockCopyHealth, ScrubPolicy, ScrubStatus, now};
 
 // The presence check: a block that the catalog lists is present unless it is known to be lost.
 //
-// A block is lost if this node has no good copy, and neither the bucket nor a member has supplied one. Only the blocks on
-// the scrub's list are examined, so the check reads nothing while that list is empty.
+// A block is lost if this node has no good copy, and neither the bucket nor a member has supplied one. Only the blocks
+// on the scrub's list of unrepairable blocks are examined, so the check reads nothing while that list is empty.
 impl Node {
     /// Whether the block is present. A [lost](Self::stat) block isn't.
     ///
@@ -55,7 +55,8 @@ impl Node {
         Ok(ReadResponse { value: value.iter().map(Option::is_some).collect(), position })
     }
 
-    /// Length and origin of a block, or `None` when it is absent or lost.
+    /// The catalog record of a block, with its length and the entry that created or last renewed it, or `None` when it
+    /// is absent or lost.
     ///
     /// A block is lost while this node's copy is known to be damaged or missing, and no running member supplies a good
     /// one. Putting the block repairs it.
@@ -74,7 +75,8 @@ impl Node {
         Ok(response)
     }
 
-    /// Length and origin of several blocks, all as of one moment, with at most one read index. See [`stat`](Self::stat).
+    /// The catalog records of several blocks, all as of one moment, with at most one read index. See
+    /// [`stat`](Self::stat).
     ///
     /// # Errors
     /// As [`get`](Self::get).
@@ -90,8 +92,8 @@ impl Node {
         Ok(response)
     }
 
-    /// The catalog's row of a block, even if the block is lost. For a front end that is about to read the block: the read
-    /// then fails with its real cause, and not with "not found".
+    /// The catalog record of a block, even if the block is lost. For a front end that is about to read the block: the
+    /// read then fails with its real cause, and not with "not found".
     ///
     /// # Errors
     /// As [`stat`](Self::stat).
@@ -129,11 +131,12 @@ impl Node {
     #[must_use]
     pub fn has_lost_blocks(&self) -> bool {
         let has_any = self.shared.reader.scrub.borrow().unrepairable().next().is_some();
-        // A store that accepts no writes can't be repaired, although the other members have the blocks.
+        // If this node's store accepts no writes, a failed repair doesn't mean that a block is lost: the other members
+        // may have it.
         has_any && (self.store_health() == StoreHealth::Working || !self.shared.copies.has_peers())
     }
 
-    /// Up to `limit` lost blocks that a pin holds.
+    /// Lists up to `limit` lost blocks of a pin's DAG.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -154,7 +157,7 @@ impl Node {
         Ok(lost)
     }
 
-    /// The pins that hold a lost block. For listings, where one check per pin would cost too much.
+    /// Lists the pins whose DAG includes a lost block. For listings, where one check per pin would cost too much.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -183,7 +186,8 @@ impl Node {
         pins.await
     }
 
-    /// Fails with [`PinError::Incomplete`] if a pin that was complete at `position` holds lost blocks. Walks no DAG.
+    /// Fails with [`PinError::Incomplete`] if a pin that was complete at `position` includes lost blocks. Doesn't
+    /// traverse the DAG.
     pub(crate) fn check_pin_intact(&self, pin: PinId, position: Position) -> BoxFuture<'_, Result<(), PinError>> {
         Box::pin(async move {
             if !self.has_lost_blocks() {
@@ -204,7 +208,7 @@ impl Node {
         })
     }
 
-    /// The blocks of the scrub's list that a pin holds.
+    /// Lists the blocks of a pin that the scrub has recorded as unrepairable.
     async fn unrepairable_of_pin(&self, pin: PinId) -> Result<Vec<DagNodeId>, ReadError> {
         let names: Vec<Multihash> = self.shared.reader.scrub.borrow().unrepairable().copied().collect();
         let after = preceding(pin).map(|id| (id, Codec(u64::MAX)));
@@ -224,7 +228,7 @@ impl Node {
     /// Fails with [`PinError::Incomplete`] if a pin of `root` covers lost blocks, as far as the DAG's links are recorded.
     pub(crate) fn check_none_lost(&self, root: PinRoot, mode: PinMode) -> BoxFuture<'_, Result<(), PinError>> {
         Box::pin(async move {
-            // The loop repeats only after a block was repaired and has left the scrub's list.
+            // The loop repeats only after a block was repaired and has left the scrub's list of unrepairable blocks.
             while self.has_lost_blocks() {
                 let mut missing = match mode {
                     PinMode::Direct => {
@@ -270,7 +274,7 @@ impl Node {
     async fn lost_among(&self, mut names: Vec<Multihash>, wait: Duration) -> Result<BTreeSet<Multihash>, ReadError> {
         names.retain(|name| self.is_unrepairable(name));
         if !names.is_empty() && !wait.is_zero() {
-            // A node that reaches no quorum knows nothing about the others' copies.
+            // Require a quorum first: a node that is cut off can't tell whether other members have copies.
             self.shared.reader.apply_read_index(self.shared.reader.deadline()).await?;
         }
         let deadline = Instant::now() + wait;
@@ -285,8 +289,8 @@ impl Node {
         Ok(lost)
     }
 
-    /// Checks a block on the scrub's list again, because the list reflects a put or a member's return only after a
-    /// delay.
+    /// Checks whether a block that the scrub lists as unrepairable is still lost, waiting up to `wait` for a peer's
+    /// copy. The list reflects a new put or a member's return only after a delay.
     fn is_lost(&self, name: Multihash, wait: Duration) -> BoxFuture<'_, Result<bool, ReadError>> {
         Box::pin(async move {
             let reader = &self.shared.reader;
@@ -318,13 +322,14 @@ impl Node {
         self.shared.reader.scrub.send_modify(|state| state.policy = policy);
     }
 
-    /// Lets scrubs on request and the node's [health](Self::health) cover the files of the stores.
+    /// Sets the check for deleted store files, which on-demand scrubs and the node's [health](Self::health) then
+    /// include.
     pub fn set_file_check(&self, files: Arc<dyn DeletedFileCheck>) {
         self.shared.reader.scrub.send_modify(|state| state.files = Some(files));
     }
 
-    /// Searches for missing blocks, as every start does, and then begins a background pass. Call this method if the
-    /// block store loses unknown blocks while the node runs.
+    /// Searches for missing blocks, as every start does, and then begins a background scrub. Call this method if the
+    /// block store loses blocks while the node runs, and it isn't known which.
     pub fn note_lost_copies(&self) {
         self.shared.reader.scrub.send_modify(|state| {
             state.is_search_due = true;
@@ -346,7 +351,8 @@ impl Node {
         self.shared.reader.scrub.borrow().kept.unrepairable.iter().copied().collect()
     }
 
-    /// The state to store every few seconds and after a stop, for [`resume_scrub`](Self::resume_scrub).
+    /// The scrub's resumable state. Persist it every few seconds and after a stop, and pass it to
+    /// [`resume_scrub`](Self::resume_scrub).
     #[must_use]
     pub fn scrub_checkpoint(&self) -> ScrubCheckpoint {
         self.shared.reader.scrub.borrow().kept.clone()
@@ -357,7 +363,8 @@ impl Node {
         self.shared.reader.scrub.send_modify(|state| state.resume(checkpoint));
     }
 
-    /// A full pass at the caller's pace, without the policy's rate. Dropping the run ends the pass.
+    /// Starts a full scrub that the caller drives at its own pace, without the policy's rate limit. Dropping the run
+    /// ends the scrub.
     pub fn scrub_now(&self) -> ScrubRun {
         let mut cursor = ScrubCursor::default();
         cursor.begun = now();
@@ -430,7 +437,8 @@ impl Node {
     }
 }
 
-/// A local read asks no other member.
+/// How long a lookup waits for a peer to supply a lost block: not at all for a local read, which contacts no other
+/// member.
 fn stat_wait(consistency: Consistency) -> Duration {
     if consistency == Consistency::Local { Duration::ZERO } else { STAT_WAIT }
 }
@@ -446,7 +454,8 @@ fn preceding(pin: PinId) -> Option<PinId> {
 /// How long a look-up waits for another member's copy.
 const STAT_WAIT: Duration = Duration::from_secs(1);
 
-/// A pin often follows the upload that repairs its blocks, perhaps at another member.
+/// How long pinning waits for a peer to supply a lost block. A pin often follows the upload that repairs its blocks,
+/// perhaps at another member.
 const PIN_WAIT: Duration = Duration::from_secs(3);
 
 /// The maximum number of copies that one call checks concurrently.

@@ -98,7 +98,8 @@ impl Node {
         self.change_members(MembershipChange::Reconfigure { promote, remove }).await
     }
 
-    /// A learner that `change` promotes, although it hasn't used the bucket.
+    /// Finds a learner that `change` would promote, although it hasn't yet reported that it can use the attached
+    /// bucket.
     fn promotes_without_bucket(&self, change: &MembershipChange) -> Option<NodeId> {
         let MembershipChange::Reconfigure { promote, .. } = change else { return None };
         let tier = self.shared.rows.tier().ok()?.value.filter(|tier| tier.phase == TierPhase::Attached)?;
@@ -110,9 +111,9 @@ impl Node {
 
     /// Requests `change` until the leader reports the wanted state.
     ///
-    /// The four requests above use this method. It also reverts a change: the call resolves when no change is under
-    /// way. An uncommitted change is reverted if the leader that began it still leads; otherwise the change is
-    /// completed. The [configuration](Self::memberships) shows the result.
+    /// `add_member`, `promote_member`, `remove_member` and `replace_member` use this method. It can also request a
+    /// revert, which resolves when no change is under way. An uncommitted change is reverted if the leader that began
+    /// it still leads; otherwise the change is completed. The [configuration](Self::memberships) shows the result.
     ///
     /// # Errors
     /// See [`MembersError`].
@@ -137,7 +138,7 @@ impl Node {
         self.request_change(&change, Instant::now() + self.shared.request_timeout).await
     }
 
-    /// Waits until the other members have everything that the `removed` ones may have.
+    /// Waits until the remaining members have every block and IPNS key that the `removed` ones may have.
     async fn check_last_copies(&self, removed: &BTreeSet<NodeId>, deadline: Instant) -> Result<(), MembersError> {
         let refusal_time = deadline.min(Instant::now() + COPY_WAIT);
         let mut health = self.fresh_cluster_health().await;
@@ -206,12 +207,14 @@ impl Node {
         if self.is_leader() && to == Some(own) {
             return Ok(LeaderTransfer::AlreadySo(own));
         }
-        // A fixed goal, because under load a follower is always a few entries behind.
+        // The successor only has to reach the current commit index, because under load a follower is always a few
+        // entries behind the latest one.
         let plan = LeaderTransferAttempt { node: self, wanted: to, goal: self.status().commit_index() };
         self.shared.requests.transfer_leadership(&plan, Instant::now() + time_max).await.map(LeaderTransfer::Changed)
     }
 
-    /// `wanted` if it can take over now, or the best voter that can. A successor holds the log up to `goal`.
+    /// Chooses the target of a leadership transfer: checks `wanted` if given, and otherwise picks the best eligible
+    /// voter. The target must have the log up to `goal`.
     fn successor(&self, wanted: Option<NodeId>, goal: LogIndex) -> Result<NodeId, LeaderTransferRefusal> {
         if !self.is_leader() {
             return Err(LeaderTransferRefusal::NotLeader);
@@ -232,7 +235,7 @@ impl Node {
                 Err(LeaderTransferRefusal::Down(node))
             }
             _ if full.contains(&node) => Err(LeaderTransferRefusal::DiskFull(node)),
-            // Under load, a follower nearly always waits for the payload of a recent entry.
+            // Accept a follower that is waiting for a payload: under load, one nearly always is.
             Ok(()) | Err(SuccessorIneligibility::WaitingForPayload) => Ok(node),
             Err(_) => Err(LeaderTransferRefusal::Behind(node)),
         };
@@ -249,7 +252,7 @@ impl Node {
     }
 }
 
-/// A single attempt at the leader.
+/// The policy for one leadership transfer, which runs on the leader and isn't retried.
 struct LeaderTransferAttempt<'a> {
     node: &'a Node,
     wanted: Option<NodeId>,
@@ -274,7 +277,7 @@ impl LeaderTransferPolicy for LeaderTransferAttempt<'_> {
     }
 }
 
-/// How long a removal waits for a repair or for the copy of a new key before it is refused.
+/// How long a member's removal waits for a block repair or for a new IPNS key to be copied, before it is refused.
 const COPY_WAIT: Duration = Duration::from_secs(2);
 
 /// The interval between checks of whether a membership change is still blocked.

@@ -63,8 +63,9 @@ impl Node {
         if update.grant.len().max(update.revoke.len()) > GRANTS_MAX {
             return Err(OwnerError::Rights);
         }
-        // A token may have been created while an earlier owner of this name was being removed, or by a call that has
-        // just created this owner.
+        // Refuse to create an owner that a leftover token refers to, such as one created while an earlier owner of this
+        // name was being removed. Check `is_new` again, since a concurrent call may have just created both the owner
+        // and the token.
         if self.is_new(&owner).await?
             && let Some(name) = self.token_of(&owner).await?
             && self.is_new(&owner).await?

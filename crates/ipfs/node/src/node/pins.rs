@@ -48,8 +48,8 @@ impl Node {
 impl Node {
     /// Records the links of a block, which a recursive [pin](Self::pin_set) follows.
     ///
-    /// The first record is kept as long as the block is visible. Raw blocks need no record. The links aren't compared
-    /// with the block's bytes: the caller decodes the block, and is trusted.
+    /// The links that are recorded first are kept as long as the block is in the catalog. Raw blocks need no record.
+    /// The links aren't compared with the block's bytes: the caller decodes the block, and is trusted.
     ///
     /// # Errors
     /// See [`RecordLinksError`].
@@ -80,19 +80,20 @@ impl Node {
         done.dag.map(|outcome| (outcome, position)).ok_or_else(foreign_outcome)
     }
 
-    /// Advances a pin, so that it holds more of its blocks. Works for about `time_max`, and takes at least one step.
+    /// Advances an incomplete pin, so that it protects more blocks of its DAG. Works for about `time_max`, and takes at
+    /// least one step.
     ///
     /// Missing links are read from the blocks and recorded.
     ///
     /// # Errors
-    /// See [`PinError`]. The pin keeps what it holds. After [`Incomplete`](PinError::Incomplete), put the missing blocks
+    /// See [`PinError`]. The pin keeps its progress. After [`Incomplete`](PinError::Incomplete), put the missing blocks
     /// and call again.
     pub async fn advance_pin(&self, pin: PinId, time_max: Duration) -> Result<PinProgress, PinError> {
         self.advance_reading(pin, time_max, READ_TIME_MAX).await
     }
 
-    /// Like [`advance_pin`](Self::advance_pin). A stuck pin takes the next step after `read_time_max`, as soon as the
-    /// links of one more block are recorded.
+    /// Like [`advance_pin`](Self::advance_pin). While the pin is stuck on unrecorded links, they are read for about
+    /// `read_time_max` before the next step, and for at least one block.
     pub(crate) fn advance_reading(
         &self,
         pin: PinId,
@@ -154,7 +155,8 @@ impl Node {
                 break;
             }
         }
-        // If nothing is missing, the last blocks and links have arrived since the step.
+        // Fail only if blocks are missing and no links were read. If nothing is missing, the last blocks and links have
+        // arrived since the pin's last step.
         if has_read || missing.is_empty() { Ok(()) } else { Err(PinError::Incomplete { missing, position }) }
     }
 
@@ -226,7 +228,7 @@ impl Node {
         self.shared.reader.look_up(consistency, move |rows| rows.pins(after, limit)).await
     }
 
-    /// Lists the gradual pins that hold a block.
+    /// Lists the gradual pins that protect a block.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -242,7 +244,7 @@ impl Node {
 }
 
 impl Node {
-    /// Changes the expiry, metadata or owner of a pin of `owner`, with an operator's rights. The extent, name and CID
+    /// Changes the expiry, metadata or owner of a pin of `owner`, with an operator's rights. The pin mode, name and CID
     /// version in `options` select the pin. Returns whether there is such a pin.
     ///
     /// # Errors
@@ -285,8 +287,8 @@ impl Node {
 }
 
 impl Node {
-    /// Briefly advances the release of those `pins` that are being released as of `position`. The leader does the rest,
-    /// even after a failure. Returns the position of the last step.
+    /// Spends a short time releasing the blocks of those `pins` that are being released as of `position`. The leader
+    /// does the rest, even after a failure. Returns the position of the last step.
     pub(crate) async fn give_back(&self, pins: Vec<PinId>, mut position: Position) -> Position {
         let steps = async {
             for pin in pins {
@@ -310,8 +312,8 @@ impl Node {
 // A pin that skipped sub-DAGs doesn't know its size, so a node computes it from the difference to a similar pin. If
 // that takes over two seconds, the request returns with a provisional size, and the leader finishes the work.
 impl Node {
-    /// Corrects the counts of a pin that is complete as of `position`, unless that takes longer than `time_max`. Returns
-    /// the position of the last change.
+    /// Computes and commits the exact size of a pin that is complete as of `position`, unless that takes longer than
+    /// `time_max`. Returns the position of the last change.
     pub(crate) async fn measure_pin(&self, pin: PinId, position: Position, time_max: Duration) -> Position {
         let begun = Instant::now();
         let closing = self.shared.writer.closing.clone();
@@ -324,7 +326,7 @@ impl Node {
             let Some(size) = size else { return Ok::<_, PinError>(position) };
             Ok(self.dag_command(DagCommand::Request(RequestCommand::SetPinSize { pin, size })).await?.1)
         };
-        // The pin holds its blocks either way, and the leader finishes the measurement.
+        // Only log a failure: the pin protects its blocks either way, and the leader finishes computing its size.
         measured.await.unwrap_or_else(|error| {
             debug!(%pin, error = &error as &dyn core::error::Error, "pin_not_measured");
             position
@@ -337,8 +339,8 @@ impl Node {
     /// Records the links of `wanted` and of the blocks below, until `deadline`, but for at least one block. Returns the
     /// position of the last record. This replica must have applied the puts of `wanted`.
     ///
-    /// Blocks below `wanted` are only read ahead: the walk may skip them, and their errors just end it. The pin asks for
-    /// such a block when it gets there, so its status names the block that failed.
+    /// Blocks below `wanted` are only read ahead: the walk may skip them, and their errors just end it. The pin asks
+    /// for such a block when it gets there, so its status shows the block that failed.
     pub(crate) fn record_below(
         &self,
         wanted: Vec<DagNodeId>,
@@ -365,10 +367,11 @@ impl Node {
         })
     }
 
-    /// The links of a block. If there are too many to wait for a batch, they are recorded at once, and the record's
-    /// position is returned too.
+    /// Reads the links of a block, to be recorded in a batch. If there are too many for a batch, they are recorded at
+    /// once, and that record's position is returned too.
     async fn links_for_batch(&self, dag_node: DagNodeId) -> Result<Option<(DagLinks, Option<Position>)>, PinError> {
-        // A confirmed read would renew each old block with its own log entry. `LinkWalk::record` renews a batch at once.
+        // Read locally: a confirmed read would reset the GC age of each old block with its own log entry, whereas
+        // `LinkWalk::record` does so for a whole batch.
         let Some((links, wide)) = self.read_links(dag_node, Consistency::Local).await? else { return Ok(None) };
         if wide.is_none() {
             return Ok(Some((links, None)));
@@ -383,7 +386,8 @@ impl Node {
         recorded_at(dag_node, self.link(dag_node, links).await)
     }
 
-    /// The links of a block; `None` if the block is gone. Wide links come with a permit to hold until they are recorded.
+    /// Reads and decodes the links of a block; `None` if the block is gone. A large link list comes with a permit that
+    /// limits memory use, to be kept until the links are recorded.
     async fn read_links(
         &self,
         dag_node: DagNodeId,
@@ -408,9 +412,10 @@ struct LinkWalk<'a> {
     node: &'a Node,
     deadline: Instant,
     wanted: BTreeSet<DagNodeId>,
-    /// A stack, since a depth-first walk keeps fewer DAG nodes waiting.
+    /// The DAG nodes that are still to be visited. A stack, since a depth-first walk keeps fewer of them waiting.
     ahead: Vec<DagNodeId>,
-    /// Recently visited DAG nodes, whose records this replica may not have yet.
+    /// Recently visited DAG nodes. They are remembered because this replica may not have applied their link records
+    /// yet.
     met: HashSet<DagNodeId>,
     has_read: bool,
     has_failed: bool,
@@ -422,7 +427,8 @@ impl LinkWalk<'_> {
         self.has_failed || (self.has_read && Instant::now() >= self.deadline)
     }
 
-    /// Fills `batch`. No read outlasts the call, since it would keep other pins from reading during the commit.
+    /// Reads blocks and adds their links to `batch` until it is full. No read outlasts the call, since its permit would
+    /// keep other pins from reading while the batch is committed.
     async fn read(&mut self, batch: &mut Vec<(DagNodeId, DagLinks)>) -> Result<(), PinError> {
         let node = self.node;
         let mut reading = FuturesUnordered::new();
@@ -460,7 +466,8 @@ impl LinkWalk<'_> {
             let below = links.as_slice().iter().filter(|link| !link.is_raw());
             let first = self.ahead.len();
             self.ahead.extend(below.take(DAG_NODES_MAX.saturating_sub(first)));
-            // Blocks are usually stored in the order of their links.
+            // Reverse the new links, so that the stack pops them in link order, which is usually the order of the
+            // blocks on disk.
             self.ahead[first..].reverse();
             match recorded {
                 Some(position) => self.position = self.position.max(position),
@@ -487,7 +494,7 @@ impl LinkWalk<'_> {
             let deadline = reader.deadline();
             reader.come_up_to(consistency, deadline).await?;
             if reader.rows.protects_imports() {
-                // This read protects the blocks from garbage collection until the pin holds them.
+                // This read protects the blocks from garbage collection until the pin reaches them.
                 let names: Vec<_> = dag_nodes.iter().map(|dag_node| dag_node.multihash).collect();
                 let seen = reader.rows_of(&names, deadline).await?;
                 reader.protected(&names, consistency, seen, deadline).await?;
@@ -505,7 +512,7 @@ impl LinkWalk<'_> {
     /// Remembers `dag_node`, and returns whether it is new to the walk.
     fn meet(&mut self, dag_node: DagNodeId) -> bool {
         if self.met.len() >= DAG_NODES_MAX {
-            // At worst, a few blocks are read twice.
+            // Clear the visited set to limit memory use. At worst, a few blocks are read twice.
             self.met.clear();
         }
         self.met.insert(dag_node)
@@ -535,13 +542,15 @@ fn recorded_at(dag_node: DagNodeId, linked: Result<Written, RecordLinksError>) -
     }
 }
 
-/// How long links are read between two steps, so that the garbage collector and the leader see the pin make progress.
+/// The maximum time spent reading links between two steps of a pin, so that the garbage collector and the leader see
+/// the pin make progress.
 const READ_TIME_MAX: Duration = Duration::from_secs(3);
 
 /// How long the response waits for the size of a complete pin.
 const MEASURE_TIME_MAX: Duration = Duration::from_secs(2);
 
-/// Only longer blocks are worth a switch to a blocking thread.
+/// The maximum size of a block whose links are decoded on the async task. Only larger blocks are worth a switch to a
+/// blocking thread.
 const DECODED_HERE_BYTES_MAX: usize = 8 << 10;
 
 /// A batch is full at this many blocks, or this many links. Other writes wait while its entry is applied.

@@ -90,7 +90,7 @@ impl Node {
         let may_keep_versions = change.name.version_pin().is_some();
         let command = RequestCommand::ChangeReference(change);
         let (outcome, position) = if may_keep_versions {
-            // A version's timestamp comes from the command's author.
+            // Attach a `CommandAuthor`, because it supplies the timestamp of the reference's new version.
             Box::pin(self.request_by(CommandAuthor::new(None, self.cluster_time().now()), request_id, command)).await?
         } else {
             self.request(request_id, command).await?
@@ -152,12 +152,13 @@ impl Node {
         if versions > 0 {
             return keeping.await;
         }
-        // Without the mark, the catalog would release the current version too.
+        // Temporarily mark the reference as a served site. Otherwise keeping 0 versions would unpin the current one
+        // too.
         self.with_site_mark(&name, keeping).await?
     }
 
     /// Records that this member serves exactly these references as sites, so that each keeps its target pinned. The
-    /// leader also drops the marks of former members. Names that can't keep versions are skipped.
+    /// leader also removes the site records of former members. Names that can't keep versions are skipped.
     ///
     /// # Errors
     /// See [`PinError`]. The call may be repeated after any error.
@@ -225,7 +226,8 @@ impl Node {
 
     /// Waits until deleting these blocks can't remove the content of a reference.
     ///
-    /// Pinning a large target takes longer than a request works on it, so this uses the same guard as GC.
+    /// The pin of a large target may still be incomplete after the request that set it has returned, so this waits for
+    /// incomplete pins in the same way as GC.
     pub(crate) fn prepare_deletion<'a>(&'a self, names: &'a [Multihash]) -> BoxFuture<'a, Result<(), WriteError>> {
         Box::pin(async move {
             let reader = &self.shared.reader;
@@ -237,7 +239,7 @@ impl Node {
             self.hold_all_references().await?;
             while reader.may_need_any(names).await.map_err(|error| self.unread(&error))? {
                 if Instant::now() >= deadline {
-                    // Clients of every release retry later when they get this reason.
+                    // Report `Overloaded`, because clients of every release retry later when they get that reason.
                     let reason = NotProposedReason::Overloaded;
                     return Err(WriteError::NotProposed { within, reason, leader: self.current_leader() });
                 }
@@ -247,7 +249,7 @@ impl Node {
         })
     }
 
-    /// Pins the target of each reference that doesn't keep it yet. Call it before collecting blocks.
+    /// Pins the target of each reference that doesn't have a pin yet. Call it before deleting blocks.
     pub(crate) fn hold_all_references(&self) -> BoxFuture<'_, Result<(), WriteError>> {
         Box::pin(async move {
             let reader = &self.shared.reader;
@@ -263,7 +265,8 @@ impl Node {
                 let (names, next) = page.map_err(|error| self.unread(&error))?;
                 for names in names.chunks(HOLDS_AT_ONCE) {
                     let held = join_all(names.iter().map(|name| self.hold_reference(name))).await;
-                    // The deletion hasn't begun, whatever became of these commands.
+                    // Report an unknown outcome as not proposed: whatever became of these pin commands, the caller's
+                    // deletion hasn't begun.
                     held.into_iter().collect::<Result<(), _>>().map_err(|error| match error {
                         WriteError::Unknown { .. } => self.unwritten(),
                         error => error,
@@ -280,7 +283,7 @@ impl Node {
         })
     }
 
-    /// Makes one reference keep its target, and pins the blocks that are present.
+    /// Ensures that one reference has a pin on its target, and advances that pin over the blocks that are present.
     pub(crate) fn hold_reference<'a>(&'a self, name: &'a Label) -> BoxFuture<'a, Result<(), WriteError>> {
         Box::pin(async move {
             let unread = |error| self.unread(&error);
@@ -309,9 +312,10 @@ impl Node {
             let Some(version) = version else { return Ok(()) };
             let pin = self.gradual_pin(version, Consistency::Local).await.map_err(unread)?.value;
             if pin.is_some_and(|pin| pin.phase == PinPhase::Filling) {
-                // The keeper does the rest, and adds missing blocks once they arrive. GC and deletions spare the DAG meanwhile.
+                // Advance the pin briefly. The keeper does the rest, and adds missing blocks once they arrive. GC and
+                // deletions spare the DAG meanwhile.
                 let _keeper_continues = self.advance_pin(version, FILL_TIME).await;
-                // The guard of GC and the caller's next local read have to see the pin.
+                // Catch up, so that GC's check for incomplete pins and the caller's next local read see this pin.
                 let reader = &self.shared.reader;
                 reader.look_up(Consistency::Linearizable, CatalogReader::cluster_version).await.map_err(unread)?;
             }
@@ -319,9 +323,10 @@ impl Node {
         })
     }
 
-    /// Runs `work` while a reference is marked as a site, and so keeps its current version whatever `work` does.
+    /// Runs `work` while a reference is temporarily marked as a served site, so that its current version stays pinned
+    /// whatever `work` does.
     ///
-    /// The leader removes a mark that is left behind, as it does those of former members.
+    /// If the mark is left behind, the leader removes it, as it does the marks of former members.
     pub(crate) async fn with_site_mark<T>(&self, name: &Label, work: impl Future<Output = T>) -> Result<T, WriteError> {
         let pins = self.pin_set();
         let mark = LifetimeCommand::Serve { name: name.clone(), node: NO_MEMBER };
@@ -341,8 +346,9 @@ impl Node {
 
 // Records when a user's reference was changed.
 //
-// The time is a second write, to the `Label::times_reference`. Every release replicates, compares and backs up such a
-// reference, so times need no new format or cluster version. If that write fails, the change simply has no time.
+// The time is stored with a second write, in a companion reference (`Label::times_reference`). Every release
+// replicates, compares and backs up such a reference, so times need no new format or cluster version. If that write
+// fails, the change simply has no time.
 impl Node {
     /// Records the time after a command that changed a reference at `position`, or earlier if the command was a retry.
     pub(crate) fn record_reference_time(&self, command: RequestCommand, position: Position) -> BoxFuture<'_, ()> {
@@ -360,7 +366,8 @@ impl Node {
         let times_name = made.name.times_reference()?;
         let now = self.cluster_time().now() / 1_000;
         loop {
-            // In this order, a deletion can't remove the time of a later change.
+            // Read the timestamp record before the reference, so that handling a deleted reference can't remove the
+            // timestamp of a later change.
             let times = self.reference(times_name.clone(), Consistency::Linearizable).await.ok()?.value;
             let reference = self.reference(made.name.clone(), Consistency::Local).await.ok()?.value;
             let is_made = |(target, set): &(&ReferenceTarget, u64)| {
@@ -369,7 +376,8 @@ impl Node {
             let target = match (&reference, &times) {
                 (Some(_), _) => {
                     let index = entries(reference.as_ref()).filter(is_made).map(|(_, set)| set).max()?;
-                    // A repeated command must not push another change's time out of the history.
+                    // Skip a change that already has a timestamp: a retried command must not push another change's
+                    // timestamp out of the history.
                     if entries(times.as_ref())
                         .any(|(time, _)| time.record().is_ok_and(|(at, _): (u64, u64)| at == index))
                     {
@@ -390,13 +398,14 @@ impl Node {
     }
 }
 
-// Keeps the tenant of a version when the operator moves a reference back to it.
+// Preserves a tenant's ownership of a version when the operator rolls a reference back to that version.
 //
 // The catalog gives the new version to the author of the move, and releases an older version with the same root. So the
 // move is proposed in the name of the tenant, whose pin then becomes the newest version. If the reference no longer
 // keeps that version, the tenant first gets a version pin again.
 impl Node {
-    /// Carries out a command of `author`. Without an owner, a move to a tenant's version leaves that version with the tenant.
+    /// Commits a command on behalf of `author`. If the author has no owner and moves a reference to a tenant's version,
+    /// the tenant keeps owning that version.
     pub(crate) async fn request_by(
         &self,
         author: CommandAuthor,
@@ -411,7 +420,7 @@ impl Node {
             return self.request(request_id, command.by(author)).await;
         };
         let mut mover = CommandAuthor::new(Some(tenant), author.time);
-        // The version never expires, so the move may rely on a pin with any expiry.
+        // Require no minimum expiry of the pin that the move relies on, since the version itself never expires.
         mover.expires = Some(0);
         let (outcome, position) = if is_kept {
             self.request(request_id, command.by(mover)).await?
@@ -419,13 +428,15 @@ impl Node {
             self.move_with_new_version(&step, mover, request_id, command).await?
         };
         if matches!(outcome, DagOutcome::ReferenceMoved | DagOutcome::Published) {
-            // The pin that the caller has set for the move didn't become the version.
+            // Remove the temporary pin that the caller set for the move, since the tenant's pin became the version
+            // instead.
             let _expires_otherwise = self.request(None, step.unstage().by(author)).await;
         }
         Ok((outcome, position))
     }
 
-    /// The tenant that keeps `target` if the operator moves the reference there, as of this node's replica.
+    /// Finds the tenant that would own the version if the operator moved the reference to `target`, according to this
+    /// node's replica.
     pub(crate) async fn tenant_version(&self, name: &Label, target: &Cid) -> Result<Option<TenantVersion>, ReadError> {
         let name = name.clone();
         let root = PinRoot::for_cid(target);
@@ -454,14 +465,15 @@ impl Node {
             let moving = Box::pin(self.request(request_id, command.by(mover.clone())));
             let moved =
                 if retention.is_some() { moving.await? } else { self.with_site_mark(&step.name, moving).await?? };
-            // The catalog refuses this if the pin has become the version.
+            // Remove the temporary pin. The catalog refuses this if the pin has become the reference's version.
             let _expires_otherwise = self.request(None, step.unstage().by(mover)).await;
             Ok(moved)
         })
     }
 }
 
-/// Two seeks at most, so that a cluster without references deletes blocks at full speed.
+/// Whether any reference exists outside the reserved namespace. Takes at most two seeks, so that a cluster without
+/// references deletes blocks at full speed.
 fn has_user_references(rows: &KeeperCatalog) -> Result<bool, ReadRowError> {
     match rows.references("", None, 1)?.value.references.first() {
         Some((name, _)) if ReservedReferenceKind::covers(name.as_str()) => {
@@ -471,7 +483,7 @@ fn has_user_references(rows: &KeeperCatalog) -> Result<bool, ReadRowError> {
     }
 }
 
-/// The references on one page that need a version and have none, and the start of the next page.
+/// Scans one page of references. Returns those whose target needs a pin and has none, and the start of the next page.
 fn unheld(rows: &KeeperCatalog, after: Option<&Label>) -> Result<(Vec<Label>, Option<Label>), ReadRowError> {
     let page = rows.references("", after, HOLD_PAGE)?.value;
     let mut names = Vec::new();
@@ -490,7 +502,7 @@ fn after_reserved() -> Option<Label> {
     Label::new(format!("{}{}", ReservedReferenceKind::NAMESPACE, char::MAX)).ok()
 }
 
-/// Whether a CID carries all its content, and needs no block.
+/// Whether a CID contains all its content inline (a raw identity CID), and so needs no block.
 fn is_self_contained(target: &Cid) -> bool {
     target.multihash().is_none() && target.codec() == Codec::RAW
 }
@@ -518,7 +530,7 @@ fn list_without_times(
     Ok(ValueAtLogPosition { position, value: page })
 }
 
-/// All targets, each with the log index that set it.
+/// Iterates over a reference's earlier and current targets, each with the log index that set it.
 fn entries(reference: Option<&Reference>) -> impl Iterator<Item = (&ReferenceTarget, u64)> {
     reference.into_iter().flat_map(|Reference { target, set, history, .. }| {
         history.iter().map(|(target, set)| (target, set.index.0)).chain([(target, set.index.0)])
@@ -532,10 +544,10 @@ pub(crate) struct TenantVersion {
     is_kept: bool,
 }
 
-/// The move of a reference that can keep versions.
+/// A change that points a reference to a new target, for a reference that can keep versions.
 struct ReferenceMove {
     name: Label,
-    /// The name of the version pins.
+    /// The pin name that the reference's versions use.
     version: Label,
     target: Cid,
 }
@@ -550,14 +562,15 @@ impl ReferenceMove {
         Some(Self { name: change.name.clone(), version, target })
     }
 
-    /// Removes the pin that an author has set for the move.
+    /// Builds the command that removes the temporary pin that an author set for the move.
     fn unstage(&self) -> RequestCommand {
         let names = UnpinNameFilter::Only(self.version.clone());
         RequestCommand::RemoveOwnPins(PinSelection::new(PinRoot::for_cid(&self.target), UnpinModeFilter::Both, names))
     }
 }
 
-/// Looks among the kept versions first. For a root in the reference's history, any complete recursive pin counts.
+/// Finds a tenant that pins `root` and may move the reference. Searches the reference's kept versions first. Otherwise,
+/// if `root` is in the reference's history, any complete recursive pin of it qualifies.
 fn find_tenant_version(
     rows: &KeeperCatalog,
     name: &Label,
@@ -601,29 +614,32 @@ fn granted_tenant(rows: &KeeperCatalog, name: &Label, pin: GradualPin) -> Result
     Ok(is_granted.then_some(tenant))
 }
 
-/// The node id in the temporary site mark. No member has this id.
+/// The node id with which a reference is temporarily marked as a served site. No member has this id.
 pub(crate) const NO_MEMBER: NodeId = NodeId(0);
 
-/// The ordinary pin for the target of a reference whose name is too long for versions.
+/// The name of the ordinary pin for the target of a reference whose name is too long for versions.
 const LONG_NAME_PIN: &str = "blockraft/long-ref";
 
-/// The longest delay for the response to a change that has already succeeded, plus the round trips.
+/// The maximum time that the response to a successful reference change waits for the new target to be pinned. Network
+/// round trips are added to it.
 const HOLD_TIMEOUT: Duration = Duration::from_secs(5);
 const ROUND_TRIPS: u32 = 8;
 
 /// Roughly how long a request works on pinning a reference's target.
 const FILL_TIME: Duration = Duration::from_secs(1);
 
-/// How long a deletion waits before it asks the guard again.
+/// How long a deletion waits before it checks again whether an incomplete pin needs its blocks.
 const GUARD_PAUSE: Duration = Duration::from_millis(100);
 
 const HOLD_PAGE: usize = 256;
 const HOLDS_AT_ONCE: usize = 32;
 
-/// The pause between two searches, which limits their share of the time if there are very many references.
+/// The pause between two searches for unpinned references, per page searched. It limits the time spent searching if
+/// there are very many references.
 const REST_PER_PAGE: Duration = Duration::from_millis(25);
 
-/// The longest delay for the response to a change that has already succeeded, plus the round trips.
+/// The maximum time that the response to a successful reference change waits for its timestamp to be recorded. Network
+/// round trips are added to it.
 const TIME_RECORD_TIMEOUT: Duration = Duration::from_secs(3);
 
 #[cfg(test)]

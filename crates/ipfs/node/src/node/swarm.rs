@@ -56,7 +56,7 @@ impl Node {
         self.shared.swarm.swarm.lock().as_ref().is_some_and(|(swarm, config)| config.fetch && swarm.strong_count() > 0)
     }
 
-    /// The blocks served to peers; none without a swarm.
+    /// The policy for which blocks are served to IPFS peers; `Off` if no swarm is attached.
     #[must_use]
     pub fn sharing(&self) -> SharingPolicy {
         let attached = self.shared.swarm.swarm.lock();
@@ -64,14 +64,14 @@ impl Node {
         attached.map_or(SharingPolicy::Off, |(_, config)| self.cluster_sharing().unwrap_or(config.share))
     }
 
-    /// The fetches of this node.
+    /// The counters of this node's fetches from the IPFS network.
     #[must_use]
     pub fn fetch_counts(&self) -> FetchCounts {
         *self.shared.swarm.counts.lock()
     }
 }
 
-// The blocks under the pins that are shared.
+// Checks of whether a block is covered by a pin that is shared on the IPFS network.
 impl Node {
     /// Whether a pin whose name begins with [`SHARED_PREFIX`](crate::swarm::SHARED_PREFIX) covers the block, in this
     /// node's replica.
@@ -95,14 +95,15 @@ impl Node {
 
 // The calls with which a swarm replicates IPNS keys.
 impl Node {
-    /// The other members' requests for keys. Without a receiver, the response is [`KeyResponse::Unsupported`].
+    /// Returns a receiver for the other members' IPNS key requests. While there is no receiver, the node responds with
+    /// [`KeyResponse::Unsupported`].
     #[doc(hidden)]
     #[must_use]
     pub fn key_requests(&self) -> mpsc::Receiver<(KeyRequestSender, KeyRequest)> {
         self.shared.swarm.key_request_router.serve()
     }
 
-    /// Responds to a request, unless the caller isn't a member.
+    /// Responds to an IPNS key request, unless the requesting peer isn't a cluster member.
     #[doc(hidden)]
     pub fn respond_with_keys(&self, KeyRequestSender(peer, number): KeyRequestSender, response: KeyResponse) {
         if self.memberships().borrow().membership.incarnation(peer).is_some() {
@@ -110,11 +111,12 @@ impl Node {
         }
     }
 
-    /// Asks another member. `None` if it isn't connected, or doesn't respond within ten seconds.
+    /// Sends an IPNS key request to another member. Returns `None` if that member isn't connected, or doesn't respond
+    /// within ten seconds.
     #[doc(hidden)]
     pub async fn request_keys(&self, peer: NodeId, request: KeyRequest) -> Option<KeyResponse> {
         let transport = &*self.shared.transport;
-        // Random, so that a response to an earlier process of this node matches nothing.
+        // Use a random request number, so that a late response to a request from before a restart can't match this one.
         let number = runtime::random();
         let response = self.shared.swarm.key_request_router.expect(peer, number);
         send(transport, peer, number, &KeyMessage::Request(request))?;
@@ -127,7 +129,8 @@ impl Node {
         self.shared.swarm.key_request_router.set_report(report, problems);
     }
 
-    /// The swarm's last report. Without a swarm, the node lacks every key that has a live record.
+    /// The swarm's latest report on this node's IPNS keys. If no swarm is attached, every key that isn't deleted is
+    /// reported as missing.
     pub(crate) async fn key_report(&self) -> Option<(IpnsKeyReport, IpnsKeyProblems)> {
         if self.shared.swarm.key_request_router.running_server().is_some() {
             return self.shared.swarm.key_request_router.report();
@@ -141,7 +144,8 @@ impl Node {
                 .ok()?
                 .value;
             for (label, reference) in page.references {
-                // The layout of `SettingHeadRecord` in `blockraft-swarm`: the key's name, and whether it is deleted.
+                // This tuple mirrors `SettingHeadRecord` in `blockraft-swarm`: the key's name, and whether the key is
+                // deleted.
                 let is_live = matches!(reference.target.record::<(String, bool)>(), Ok((_, false)));
                 if !is_live || lacking.len() == IpnsKeyReport::LACKING_MAX {
                     continue;

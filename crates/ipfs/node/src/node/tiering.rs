@@ -38,9 +38,9 @@ impl Node {
         *self.shared.reader.bucket.policy.lock() = policy;
     }
 
-    /// Carries out a request about the bucket, for administrators only. An attachment takes up to three times as long
-    /// as other requests. After a forced recovery, an adoption listens for running old members for 450
-    /// [beats](TieringPolicy::beat), which is 45 seconds by default.
+    /// Executes an administrator's request about the bucket. Attaching a bucket takes up to three times as long as
+    /// other requests. After a forced recovery, adopting the bucket first waits 450 [beats](TieringPolicy::beat), 45
+    /// seconds by default, to detect members of the old cluster that are still running.
     ///
     /// # Errors
     /// See [`BucketError`].
@@ -86,7 +86,7 @@ impl Node {
                 let tier = attached?;
                 self.refuse_later_state(tier).await?;
                 self.refuse_running_members(tier).await?;
-                // Members that stopped during the wait may have saved a final state.
+                // Check again: old members that stopped during the wait may have saved a final state to the bucket.
                 self.refuse_later_state(tier).await?;
                 (tier.id, TieringChange::Adopt)
             }
@@ -120,7 +120,9 @@ impl Node {
         })
     }
 
-    /// A retry of a cancelled request continues the earlier wait, so a client with a short timeout succeeds too.
+    /// Fails if members of the old cluster are still running, which it detects by leaving a call in the bucket and
+    /// waiting for a response. A retry of a cancelled request continues the earlier wait, so a client with a short
+    /// timeout succeeds too.
     fn refuse_running_members<'a>(&'a self, tier: &'a BucketTier) -> BoxFuture<'a, Result<(), BucketError>> {
         Box::pin(async move {
             if tier.former.is_empty() {
@@ -204,7 +206,7 @@ impl Node {
         members.find(|node| *node != self.shared.identity.node && !is_connected(*node))
     }
 
-    /// Fails unless the cluster's marker is at `address`. Changes nothing.
+    /// Checks that the bucket at `address` contains this cluster's marker object. Changes nothing.
     fn find_copy<'a>(&'a self, address: &'a str, tier: &'a BucketTier) -> BoxFuture<'a, Result<(), BucketError>> {
         Box::pin(async move {
             let mut moved = tier.clone();
@@ -240,7 +242,8 @@ impl Node {
             if address == tier.address && !accepts_loss {
                 return if tier.is_moving() { Err(moving) } else { Ok(()) };
             }
-            // Checking a large copy takes longer than the request timeout, so a retry waits for the same responses.
+            // If the same move is already in progress, keep waiting for it instead of restarting it: the members may
+            // need longer than the request timeout to check a large copy.
             let is_same =
                 |it: BucketTier| it.address == address && accepts_loss == (BucketPrefix::lossy_move_id(it.id) == it.id);
             let since = if tier.moved().is_some_and(is_same) && tier.reports.iter().all(|report| report.is_ready) {
@@ -251,13 +254,15 @@ impl Node {
                 let address = address.clone();
                 self.change_bucket(tier.id, TieringChange::BeginMove { folder: prefix, id, address }).await?
             };
-            // By the end of the move, the members' credentials may fit only the new server.
+            // Write the move notice to the old bucket now: by the end of the move, the members' credentials may be
+            // valid only for the new server.
             let (reported, ()) = join(self.await_reports(since), self.update_move_notice()).await;
             reported.map_err(|error| if matches!(error, BucketError::Silent { .. }) { moving } else { error })?;
             self.change_bucket(tier.id, TieringChange::EndMove(since)).await?;
             info!(%address, accepts_loss, "moved_bucket");
             self.update_move_notice().await;
-            // The response counts the missing packs, once the leader has listed the new bucket.
+            // After a lossy move, wait until the leader has listed the new bucket, so that the response includes the
+            // number of missing packs.
             let is_in_doubt = || self.shared.rows.tier().is_ok_and(|it| it.value.is_some_and(|it| it.is_in_doubt));
             while accepts_loss && is_in_doubt() && Instant::now() < deadline {
                 sleep(REPORTS_PAUSE).await;
@@ -266,7 +271,8 @@ impl Node {
         })
     }
 
-    /// Marks the destination, which may be empty, and cancels a detachment. Returns the id for the move.
+    /// Writes the cluster's marker to the destination, which may be empty, and cancels a detachment in progress.
+    /// Returns the id for the move.
     async fn prepare_lossy_move(&self, tier: &BucketTier, address: &Label) -> Result<u64, BucketError> {
         let mut moved = tier.clone();
         let node = self.shared.identity.node;
@@ -279,7 +285,8 @@ impl Node {
         Ok(BucketPrefix::lossy_move_id(random()))
     }
 
-    /// Notes in the current prefix whether the cluster is leaving it. That bucket may be lost, so a failure is ignored.
+    /// Records in the current bucket prefix whether the cluster is moving to another bucket. The current bucket may be
+    /// lost, so a failure is only logged.
     fn update_move_notice(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let update = async {
@@ -293,7 +300,7 @@ impl Node {
         })
     }
 
-    /// Waits until every member has used the bucket that the command `since` proposed.
+    /// Waits until every member has reported that it can use the bucket proposed by the command at `since`.
     async fn await_reports(&self, since: CommandPosition) -> Result<(), BucketError> {
         let deadline = Instant::now() + 2 * self.shared.request_timeout;
         loop {
@@ -353,7 +360,8 @@ impl Node {
             MemberBucketStatus::new(node, tier.is_ready(node), failure.map(String::from))
         };
         status.members = self.memberships().borrow().membership.members().map(member).collect();
-        // Blocks from before the bucket was attached are counted even if they aren't queued yet.
+        // Compute the backlog from the catalog's totals, so that it includes blocks from before the attachment that
+        // aren't queued for upload yet.
         let all = self.shared.rows.state();
         status.backlog_blocks = all.blocks.saturating_sub(tier.packed.blocks);
         status.backlog_bytes = all.bytes.saturating_sub(tier.packed.bytes);
@@ -382,7 +390,7 @@ impl Node {
         }
         let reader = self.shared.reader.clone();
         let names = multihashes.to_vec();
-        // The handle holds the task's result, and so the blocks.
+        // The task's result keeps the fetched blocks in memory until the caller drops the returned handle.
         let task = runtime::spawn(async move {
             let has_copies = reader.blocks.has_many(&names).await.ok()?;
             let mut cold = Vec::new();
@@ -416,7 +424,8 @@ impl Node {
         let status = self.bucket_status();
         let membership = self.memberships().borrow().membership.clone();
         let needs_it = status.cold_blocks > 0 && (status.local_bytes_max.is_some() || status.traffic.failed_reads > 0);
-        // Before reporting its own problem, each member could conclude that it is the only one affected.
+        // Wait until this node's own problem is recorded. Otherwise, in a general outage, each member could conclude
+        // that it is the only one affected.
         let has_reported = status.members.iter().any(|it| it.node == self.shared.identity.node && it.trouble.is_some());
         let voters = status.members.iter().filter(|member| membership.is_voter(member.node));
         let healthy = voters.clone().filter(|member| member.trouble.is_none()).count();
@@ -424,11 +433,11 @@ impl Node {
     }
 }
 
-// The restore point that a node asks for before a clean stop.
+// The restore point that a node requests before a clean shutdown.
 //
-// If stopping this member will break the quorum, the others acknowledge no more writes, so the point is complete. It
-// fails if the bucket is down, the backlog is too large, a move has paused uploads, or the quorum broke early. The
-// writes are then still on the members' disks.
+// If stopping this member will break the quorum, the other members acknowledge no more writes, so the restore point
+// contains all writes. Saving it fails if the bucket is down, the backlog is too large, a move has paused uploads, or
+// the quorum broke early. The writes are then still on the members' disks.
 impl Node {
     /// Waits up to `time_limit` until the cluster's bucket has all writes, and returns whether it does. True without a
     /// bucket.
@@ -436,7 +445,8 @@ impl Node {
     /// Call this method only before [`finish`](Self::finish): the node may refuse writes afterwards. So do all members,
     /// for a while, if stopping this node breaks the quorum.
     pub async fn save_to_bucket(&self, time_limit: Duration) -> bool {
-        // The shutdown begins here. Tasks exit when their writes are refused, and Raft has to outlive them.
+        // From here on, a background task that exits must not stop the node: tasks exit when their writes are refused,
+        // and Raft has to outlive them.
         self.shared.tasks.allow_ends();
         if self.attached_tier().is_none() {
             return true;
@@ -444,8 +454,8 @@ impl Node {
         if self.superseded_by().is_some() {
             return false;
         }
-        // Without a quorum, all these timeouts elapse in full: one for the notice and three for reads. Their sum must
-        // fit in the time limit.
+        // Cap the timeouts so that their sum fits in the time limit. Without a quorum, all of them elapse in full: one
+        // for the stop notice and three for reads.
         let notice_timeout = self.adaptive_timeout(NOTICE_TIMEOUT, 1).min(NOTICE_TIMEOUT.max(time_limit / 3));
         let quorum_timeout = self.adaptive_timeout(QUORUM_TIMEOUT, 1).min(QUORUM_TIMEOUT.max(time_limit / 6));
         let saving = async {
@@ -469,11 +479,12 @@ impl Node {
         is_saved
     }
 
-    /// Waits until the bucket has the present state.
+    /// Requests a restore point, and waits until the bucket has the cluster's current state.
     async fn await_point(&self, quorum_timeout: Duration) {
         let reader = &self.shared.reader;
         let writer = &self.shared.writer;
-        // The last members of a stopping cluster have no quorum, and rely on their own catalogs.
+        // Try to catch up with the leader, but ignore a failure: the last members of a stopping cluster have no quorum,
+        // and rely on their own catalogs.
         drop(timeout(quorum_timeout, reader.look_up(Consistency::Linearizable, |rows| rows.tier())).await);
         let Some(BucketTier { id, changed, .. }) = self.attached_tier() else { return };
         let saved = async {
@@ -509,7 +520,7 @@ enum ObjectLossPolicy {
     Accepted,
 }
 
-/// A few packs with live blocks. Empty only if there is no such pack.
+/// Returns up to eight packs that contain live blocks. The result is empty only if there is no such pack.
 fn some_live_packs(rows: &TieringCatalog) -> Result<Vec<PackRecord>, ReadRowError> {
     let mut after = CommandPosition::ZERO;
     loop {
@@ -546,14 +557,15 @@ fn describe_packs(status: &mut BucketStatus, tier: &BucketTier) {
 
 const REPORTS_PAUSE: Duration = Duration::from_millis(20);
 
-/// How many beats to wait for responses to a call. Members check for a call every 300 beats.
+/// How many beats a bucket adoption waits for members of the old cluster to respond to its call. Running members check
+/// the bucket for a call every 300 beats.
 const CALL_BEATS: u32 = 450;
 const CALL_CHECK_BEATS: u32 = 10;
 
 const RESTORE_POINT_ADVICE: &str =
     "the bucket may lack the last writes: keep the data directories until `blockraft bucket checkpoint` has succeeded";
 
-/// The timeout for recording the stop notice, which matters for a voter whose peers have crashed.
+/// The timeout for committing this node's stop notice. It elapses if the node is a voter whose peers have crashed.
 const NOTICE_TIMEOUT: Duration = Duration::from_secs(3);
 
 const QUORUM_TIMEOUT: Duration = Duration::from_millis(300);

@@ -1,12 +1,13 @@
 //! The cluster's time, which one wrong clock can't change: the median of the voters' wall clocks.
 //!
 //! Each member asks the others for their clocks, and advances the readings by its monotonic clock. Use this time for
-//! whatever is stored or compared on another machine. The expiry of pins doesn't: there each voter reports its own clock.
-//!
-//! A member uses its own clock until it has reached a majority of the voters, and a client does if no member knows the
-//! cluster's time. If the known clocks split evenly, lifetimes count from the later time, and dates use the member's
-//! own clock. Certificates, join and renewal tokens, backup locks and MFS modification times always use the local
+//! whatever is stored or compared on another machine. Pin expiry is an exception: for that, each voter reports its own
 //! clock.
+//!
+//! A member uses its own clock until it has reached a majority of the voters, and a client uses its own if no member
+//! knows the cluster's time. If the known clocks split evenly, lifetimes count from the later time, and dates use the
+//! member's own clock. Certificates, join and renewal tokens, backup locks and MFS modification times always use the
+//! local clock.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,8 +32,8 @@ pub(crate) struct ClusterClock {
     memberships: watch::Receiver<ActiveMembership>,
     transport: Arc<dyn Transport>,
     started: Instant,
-    /// Each peer's wall clock time at the instant `started`. A member that is down keeps its entry, and can still break
-    /// a tie.
+    /// Each peer's wall clock time at the instant `started`, in milliseconds since 1970. A member that is down keeps
+    /// its entry, so its clock can still break a tie.
     peers: Mutex<BTreeMap<NodeId, u64>>,
 }
 
@@ -45,17 +46,17 @@ impl ClusterClock {
         Self { node, memberships, transport, started: Instant::now(), peers: Mutex::default() }
     }
 
-    /// The majority's time, or this node's clock if that isn't known.
+    /// The cluster's time: the median of the voters' clocks, or this node's own clock if too few of them are known.
     pub(crate) fn time(&self) -> ClusterTime {
         self.majority_time().unwrap_or_else(|| ClusterTime::of_clock(Duration::from_millis(own_time())))
     }
 
-    /// The [time](Self::time) since 1970.
+    /// The [cluster's time](Self::time), as a duration since 1970.
     pub(crate) fn now(&self) -> Duration {
         Duration::from_millis(self.time().now())
     }
 
-    /// `None` unless this node knows the clocks of a majority of the voters.
+    /// The median of the voters' clocks; `None` unless this node knows the clocks of a majority of the voters.
     pub(crate) fn majority_time(&self) -> Option<ClusterTime> {
         let voters: BTreeSet<NodeId> = {
             let membership = &self.memberships.borrow().membership;
@@ -97,7 +98,7 @@ impl ClusterClock {
         let _asked_again_later = encode_clock(message).map(|frame| self.transport.send(to, frame));
     }
 
-    /// In milliseconds.
+    /// The time since `started`, in milliseconds.
     fn uptime(&self) -> u64 {
         u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
@@ -122,7 +123,8 @@ fn median(own: u64, mut clocks: Vec<u64>, voters: usize) -> Option<ClusterTime> 
 
 const INTERVAL: Duration = Duration::from_secs(5);
 
-/// The largest error of a reading: half of its round trip.
+/// The maximum error of a peer's clock reading, in milliseconds. The error can be up to half of the reading's
+/// round-trip time.
 const TOLERANCE_MS: u64 = 2_000;
 
 #[cfg(test)]

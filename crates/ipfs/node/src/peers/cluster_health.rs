@@ -1,4 +1,4 @@
-//! The result of asking all members for their reports.
+//! The result of asking all members for their health reports.
 
 use blockraft_protocol::health::{ClusterObservations, HealthVerdict};
 use tokio::time::Instant;
@@ -6,7 +6,7 @@ use tokio::time::Instant;
 /// The cluster's health, as seen from one node.
 #[derive(Clone, Debug)]
 pub struct ClusterHealth {
-    /// The verdict.
+    /// The overall assessment of the cluster's health.
     pub verdict: HealthVerdict,
     /// The members' reports, from which the verdict was computed.
     pub observations: ClusterObservations,

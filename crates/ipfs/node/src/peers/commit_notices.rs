@@ -26,7 +26,8 @@ pub(crate) struct CommitNotices<O> {
 }
 
 impl<O: Outbox> CommitNotices<O> {
-    /// Starts a task that ends with the outbox.
+    /// Wraps `outbox`, and spawns the task that sends overdue commit notices. The task exits when the result is
+    /// dropped.
     pub(crate) fn start(outbox: O) -> Arc<Self> {
         let (held, mut told) = mpsc::channel(1);
         let notices = Arc::new(Self { outbox, notices: Mutex::default(), started: Instant::now(), held });
@@ -41,12 +42,13 @@ impl<O: Outbox> CommitNotices<O> {
         notices
     }
 
-    /// Sends the notices that were already held at the previous call. Returns whether others remain.
+    /// Sends the commit notices that have been delayed since before the previous call. Returns whether any delayed
+    /// notices remain.
     fn send_overdue(&self) -> bool {
         self.notices.lock().take_overdue(|notice| self.release(notice))
     }
 
-    /// If the notice is lost, the next heartbeat announces the commit.
+    /// Sends a delayed commit notice. If it is lost, the next heartbeat announces the commit.
     fn release(&self, CommitNotice { to, group, heartbeat }: CommitNotice) {
         self.outbox.send(to, group, Message::Heartbeat(heartbeat), Vec::new());
     }

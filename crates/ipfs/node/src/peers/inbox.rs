@@ -40,7 +40,8 @@ pub(crate) struct PeerInbox {
     pub(crate) verifier: HashVerifier,
     pub(crate) report_router: Arc<HealthReportRouter>,
     pub(crate) key_request_router: Arc<KeyRequestRouter>,
-    /// Whether the block store keeps checksums, and so takes blocks hashed by a peer.
+    /// Whether the block store keeps checksums. If so, blocks that a peer has already hashed are accepted without
+    /// hashing them again.
     pub(crate) keeps_checksums: bool,
     /// The minimum number of bytes counted for each input in a batch. The consensus loop's queue treats a batch as one
     /// message, so its byte limit has to limit the number of inputs.
@@ -76,7 +77,8 @@ impl PeerInbox {
         }
     }
 
-    /// Passes messages to the data plane. They may be dropped, in which case the data plane asks again.
+    /// Dispatches a control frame: a clock reading, a health report, a key request, or messages for the data plane.
+    /// Data plane messages may be dropped, in which case the data plane asks again.
     fn exchange(&self, from: NodeId, bytes: Bytes) -> Result<(), frame::DecodeError> {
         if let Some(message) = exchange_frame::decode_clock(&bytes)? {
             self.clock.receive(from, message);
@@ -102,11 +104,12 @@ impl PeerInbox {
         let _ = self.driver.gate_payload(ExchangeInput::Arrived { from, header, payload }.into(), bytes).await;
     }
 
-    /// Decodes commands before the consensus loop gets them: the loop has heartbeats to send.
+    /// Decodes the commands of an `AppendEntries` message into the cache, so that decoding doesn't delay the consensus
+    /// loop's heartbeats.
     fn decode_bodies(&self, message: &Message, bodies: &[Bytes]) {
         let Message::AppendEntries(append) = message else { return };
         if append.term < self.driver.roles().borrow().term {
-            // The core will refuse the message.
+            // Don't decode a message from an older term: the Raft core will reject it.
             return;
         }
         for (head, body) in append.heads.iter().zip(bodies).filter(|(head, _)| head.kind == EntryKind::Command) {
@@ -118,7 +121,7 @@ impl PeerInbox {
         }
     }
 
-    /// Receives a chunk of snapshot rows, and checks its digest.
+    /// Handles a received chunk of a catalog snapshot: checks its digest, and passes it to the data plane.
     async fn rows(&self, from: NodeId, header: BulkTransferHeader, body: &Bytes) {
         let BulkTransferHeader::Chunk { export, after, rest, digest } = header else { return };
         if BodyDigest::of(body) != digest {
@@ -135,7 +138,7 @@ impl PeerInbox {
         }
     }
 
-    /// Receives small blocks of one transfer.
+    /// Handles a bulk transfer that contains several small blocks: verifies them, and passes them to the data plane.
     async fn blocks(&self, from: Peer, delivery: BlockDeliveryReason, blocks: Vec<BatchedBlock>, mut body: Bytes) {
         let length: u64 = blocks.iter().map(|packed| u64::from(packed.length)).sum();
         if length != body.len() as u64 {
@@ -146,7 +149,7 @@ impl PeerInbox {
         let refuse = |packed: &BatchedBlock, error: &dyn core::error::Error| {
             warn!(peer = from.node.0, header = ?delivery.header(packed.ticket, packed.name), %error, "refused_payload");
         };
-        // The lengths add up to that of the body, so no block exceeds the body.
+        // `split_to` can't panic: the block lengths were checked above to add up to the body's length.
         let mut bytes_of = |packed: &BatchedBlock| body.split_to(packed.length as usize);
         if self.keeps_checksums {
             for packed in &blocks {
@@ -221,6 +224,6 @@ impl PeerInbox {
     }
 }
 
-/// From this length on, a checksum takes several hundred microseconds, too long for a thread that also sends
-/// heartbeats.
+/// The minimum payload size that is checksummed on the blocking pool. At this size a checksum takes several hundred
+/// microseconds, too long for a thread that also sends heartbeats.
 const OFFLOAD_BYTES_MIN: usize = 4 << 20;

@@ -38,14 +38,15 @@ impl BatchProposer {
         version.is_some_and(|version| version.value == ClusterVersion::NEWEST)
     }
 
-    /// The outcome of writes while the [gate](QuorumShutdownGate) is closed.
+    /// The refusal that writes get while the [shutdown gate](QuorumShutdownGate) is closed; `None` while it is open.
     pub(crate) fn refusal_before_stop(&self) -> Option<BatchOutcome> {
         let is_closed = self.stop_gate.is_closed(&*self.rows.upgrade()?, self.requests.driver());
         is_closed.then_some(BatchOutcome::NotProposed { reason: ProposalRejection::Stopping, leader: None })
     }
 
-    /// Proposes a batch here if this node leads, or else at the leader. Tries once. `permit` is released when the batch
-    /// no longer holds up other batches. `inlined` are the blocks in the body, which this node has hashed.
+    /// Proposes a batch locally if this node is the leader, and otherwise forwards it to the leader. Doesn't retry.
+    /// `permit` is released when the batch no longer delays other batches. `inlined` are the blocks in `body`, which
+    /// this node has already hashed.
     pub(crate) async fn commit(
         &self,
         body: Bytes,
@@ -78,15 +79,17 @@ impl BatchProposer {
         forwarded.respond(outcome.into_reply());
     }
 
-    /// Proposes in `term` or not at all: the sender may have been told that the term is over. The caller decodes the
-    /// body, so that the consensus loop finds the commands in the cache.
+    /// Proposes a batch, but only while the current term is `term`: the batch's sender may already have been told that
+    /// this term is over. The caller decodes the body first, so that the consensus loop finds the commands in the
+    /// cache.
     async fn propose(&self, term: Term, decoded: &DecodedEntryBody, body: Bytes) -> BatchOutcome {
         let has_writes = !decoded.requests().unwrap_or_default().iter().all(stop_gate::passes);
         if let Some(refusal) = self.refusal_before_stop().filter(|_| has_writes) {
             return refusal;
         }
         match BatchOutcome::of_proposal(self.requests.driver().propose_in(term, body).await) {
-            // The entry may have been committed after the one that closed the stop gate.
+            // Don't acknowledge the write if the shutdown gate has closed meanwhile: its entry may have been committed
+            // after the one that closed the gate.
             BatchOutcome::Committed { .. } if has_writes && self.refusal_before_stop().is_some() => {
                 BatchOutcome::Unknown { reason: "the cluster began to stop during the write" }
             }

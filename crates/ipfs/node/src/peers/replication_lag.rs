@@ -43,7 +43,8 @@ pub(crate) async fn watch_lag(
     }
 }
 
-/// The leader's positions, to measure the members against; `None` unless this node leads.
+/// Collects the log indexes and the state size from which the data plane computes each member's lag; `None` unless this
+/// node is the leader.
 fn measure(core: &CoreStatus, state_bytes: u64) -> Option<ReplicationLagInputs> {
     if core.role != Role::Leader {
         return None;
@@ -54,8 +55,8 @@ fn measure(core: &CoreStatus, state_bytes: u64) -> Option<ReplicationLagInputs> 
     Some(ReplicationLagInputs { matched: others.chain([(core.id, last)]).collect(), compacted, last, state_bytes })
 }
 
-/// Reports a change only after it has persisted, because a newly elected leader doesn't know its followers' progress
-/// yet.
+/// Decides when to log that too few, or again enough, voters are up to date. A change must persist for several checks,
+/// because a newly elected leader doesn't know its followers' progress yet.
 #[derive(Debug, Default)]
 struct ReplicationLagReporter {
     /// Whether the last report said that too few voters are up to date.
@@ -90,7 +91,7 @@ impl ReplicationLagReporter {
 /// The interval between two lag checks.
 const POLL_PERIOD: Duration = Duration::from_secs(1);
 
-/// The number of consecutive checks that must agree before a report.
+/// The number of consecutive lag checks that must agree before a change is logged.
 const LOOKS_MIN: u32 = 3;
 
 #[cfg(test)]

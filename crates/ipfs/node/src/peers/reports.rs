@@ -1,4 +1,4 @@
-//! Requests for the members' reports, and their responses, on the control lane.
+//! Requests for the members' health reports, and the responses, sent on the control lane.
 
 use blockraft_protocol::client::MemberReport;
 use blockraft_types::NodeId;
@@ -11,17 +11,18 @@ use tokio::sync::mpsc;
 
 use crate::data_plane::exchange_frame::{REPORT_MARK, has_mark, without_bodies};
 
-/// Passes requests to the task that responds, and responses to the round that waits for them.
+/// Routes incoming health report requests to the task that serves them, and incoming reports to the health check that
+/// waits for them.
 #[derive(Debug)]
 pub(crate) struct HealthReportRouter {
     requests: mpsc::Sender<ReportRequest>,
-    /// The number of the latest round, and the receiver of its responses.
+    /// The number of the latest round of report requests, and the channel for its responses.
     round: Mutex<(u64, Option<ResponseSender>)>,
 }
 
 type ResponseSender = mpsc::Sender<(NodeId, MemberReport)>;
 
-/// The member that asks, and the number of its round.
+/// A request for a health report: the requesting member, and the round number to echo in the response.
 pub(crate) type ReportRequest = (NodeId, u64);
 
 /// A request for a health report, or the response if it contains a report.
@@ -38,7 +39,8 @@ impl HealthReportRouter {
         (Self { requests, round: Mutex::default() }, received)
     }
 
-    /// Begins a round with `peers` peers. Responses to earlier rounds are dropped from now on.
+    /// Starts a new round of report requests to `peers` peers, and returns its number and the receiver of its
+    /// responses. Responses to earlier rounds are dropped from now on.
     pub(crate) fn begin_round(&self, peers: usize) -> (u64, mpsc::Receiver<(NodeId, MemberReport)>) {
         let (sender, responses) = mpsc::channel(peers.max(1));
         let mut round = self.round.lock();
@@ -50,7 +52,8 @@ impl HealthReportRouter {
         has_mark(frame, REPORT_MARK)
     }
 
-    /// Takes a frame without waiting. If a queue is full, the frame is dropped, and the round times out.
+    /// Handles an incoming report request or response without blocking. If the queue is full, the frame is dropped, and
+    /// the requester times out.
     pub(crate) fn receive(&self, from: NodeId, bytes: Bytes) -> Result<(), DecodeError> {
         let HealthReportFrame::<MemberReport> { round, report, .. } =
             without_bodies(frame::decode(FrameKind::Exchange, bytes)?)?;

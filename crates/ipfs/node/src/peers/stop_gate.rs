@@ -26,7 +26,8 @@ impl QuorumShutdownGate {
     }
 }
 
-/// Whether the command passes a closed gate. The commands that reopen it wait for the version raise.
+/// Whether the command is allowed while the shutdown gate is closed. Tiering commands are, because they reopen the
+/// gate, and so is the cluster version raise, which they wait for.
 pub(crate) const fn passes(request: &Request) -> bool {
     matches!(
         request.command,
@@ -34,7 +35,7 @@ pub(crate) const fn passes(request: &Request) -> bool {
     )
 }
 
-/// `None` unless the cluster stores restore points now.
+/// The cluster's restore point history; `None` unless the cluster is currently saving restore points to a bucket.
 pub(crate) fn history(rows: &TieringCatalog) -> Option<RestorePointHistory> {
     rows.tier().ok()?.value.filter(|tier| tier.phase == TierPhase::Attached && !tier.is_moving())?.history
 }
@@ -49,6 +50,6 @@ pub(crate) fn ends_quorum(history: &RestorePointHistory, driver: &NodeDriver) ->
     ends(&in_force.membership.voters) || ends(&in_force.membership.outgoing)
 }
 
-/// The maximum time that the gate stays closed, which is longer than a stop takes. A voter may fail to record that it
-/// is back, for example on a full disk.
+/// The maximum time that the shutdown gate stays closed, which is longer than a shutdown takes. Without this limit, a
+/// restarted voter that fails to withdraw its stop notice, for example on a full disk, could block writes indefinitely.
 const CLOSED_MAX: Duration = Duration::from_secs(30);

@@ -26,8 +26,9 @@ impl PinSet {
         Box::pin(async move {
             let root = request.root;
             let mode = request.mode;
-            // Checking first leaves no pin behind, so only the attempt that opens the pin walks the DAG. For a large DAG, the
-            // check at the end decides.
+            // Check for lost blocks before creating the pin, so that a failure leaves no pin behind. Later attempts
+            // find the pin and skip this DAG walk. If the walk times out on a large DAG, the check after pinning
+            // decides.
             if self.node.has_lost_blocks()
                 && !self.has_pin(&request).await?
                 && let Ok(checked) = timeout(FIRST_CHECK_TIME_MAX, self.node.check_none_lost(root, mode)).await
@@ -94,7 +95,8 @@ impl PinSet {
         Ok(pins.iter().any(|pin| pin.extent == extent_of(request.mode)))
     }
 
-    /// Removes pins with one command. `known` are the pins that matched beforehand; their blocks are released at once.
+    /// Removes pins with one command. `known` lists the matching pins that the caller found beforehand; their blocks
+    /// are released right away.
     pub(crate) async fn remove_pins(
         &self,
         request_id: Option<RequestId>,
@@ -123,5 +125,6 @@ pub(crate) fn refusal(outcome: DagOutcome) -> PinError {
     }
 }
 
-/// The timeout of the first check for lost blocks. Longer than that check waits for a repair.
+/// The timeout of the check for lost blocks that runs before a pin is created. It is longer than the time that the
+/// check waits for a repair.
 const FIRST_CHECK_TIME_MAX: Duration = Duration::from_secs(4);

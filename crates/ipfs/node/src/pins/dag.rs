@@ -21,10 +21,11 @@ pub enum RecordLinksError {
     /// The block is absent: put it first.
     #[error("the block isn't stored, so its links weren't recorded")]
     Absent,
-    /// The block has links under [as many](blockraft_catalog::block_refs::CODECS_MAX) other codecs as allowed.
+    /// The block's links are already recorded for the [maximum number](blockraft_catalog::block_refs::CODECS_MAX) of
+    /// other codecs.
     #[error("the block's links are already recorded for too many other codecs")]
     TooManyCodecs,
-    /// The write isn't known to have happened.
+    /// The write failed, or its outcome is unknown.
     #[error(transparent)]
     Write(#[from] WriteError),
 }
@@ -39,13 +40,15 @@ pub enum PinError {
         /// The missing blocks and links, nearest to the root first, 1,000 at most. Empty if they arrived in the
         /// meantime.
         missing: Vec<MissingDagNode>,
-        /// The position as of which the parts are missing.
+        /// The log position at which these blocks and links were missing.
         position: Position,
     },
-    /// A block has more links than the catalog [records](blockraft_catalog::DagLinks::wide): pin parts of the DAG.
+    /// A block has more links than the catalog [can record](blockraft_catalog::DagLinks::wide). Pin parts of the DAG
+    /// instead.
     #[error("the DAG is too large for one pin; pin its parts")]
     TooLarge,
-    /// A block has links and pins under [as many](blockraft_catalog::block_refs::CODECS_MAX) other codecs as allowed.
+    /// A block already has links or pins under the [maximum number](blockraft_catalog::block_refs::CODECS_MAX) of other
+    /// codecs.
     #[error(
         "the block is known under too many other codecs: remove the pins that `blockraft pin ls CID` lists, delete the block, and put it again. For a block below the root, the node logs the CID as `codecs_full`"
     )]
@@ -53,13 +56,13 @@ pub enum PinError {
     /// The links of a block can't be read.
     #[error("reading the links of block {}", Cid::v1(dag_node.codec, dag_node.multihash))]
     Links {
-        /// The block, and the codec of the link that leads there.
+        /// The block, and the codec with which it was to be decoded.
         dag_node: DagNodeId,
         /// The reason.
         #[source]
         source: Box<ReadLinksError>,
     },
-    /// A pin with the same root, mode and name has other notes, and stays as it is.
+    /// A pin with the same root, mode and name exists with different metadata. It was left unchanged.
     #[error("the pin exists with other metadata: remove the pin first, or choose another name")]
     OtherNotes,
     /// The gradual pin doesn't exist, or is being released.
@@ -68,7 +71,7 @@ pub enum PinError {
         /// The pin.
         pin: PinId,
     },
-    /// The write isn't known to have happened.
+    /// The write failed, or its outcome is unknown.
     #[error(transparent)]
     Write(#[from] WriteError),
     /// The pins, or the missing parts of the DAG, couldn't be read.
@@ -77,10 +80,10 @@ pub enum PinError {
     /// The request concerns a direct pin, and its options forbid that while the root is pinned recursively.
     #[error("the root is pinned recursively")]
     PinnedRecursively,
-    /// No pin was removed, since the successor has no complete recursive pin.
+    /// No pin was removed, because the root that should replace it has no complete recursive pin.
     #[error("the new root would not be pinned, so no pin was removed")]
     NoSuccessor,
-    /// A reference keeps the pin as one of its versions.
+    /// The pin can't be removed, because it holds one of the versions that a reference retains.
     #[error(
         "a reference keeps this version until newer versions displace it; find the reference with `blockraft ref ls`, \
          and move it, or delete it with `blockraft ref rm`"
@@ -92,7 +95,7 @@ pub enum PinError {
         /// The limit that was exceeded.
         reason: String,
     },
-    /// The import around an upload wasn't opened.
+    /// The import that protects an upload's blocks couldn't be opened.
     #[error(transparent)]
     Import(#[from] ImportError),
     /// The pin's blocks, or one more pin, don't fit into the quota of the owner.
@@ -101,7 +104,7 @@ pub enum PinError {
     /// The owner doesn't exist.
     #[error("the owner doesn't exist: create it with `blockraft owner set`")]
     OwnerAbsent,
-    /// The name is reserved, or would share the pin of an owner without that right.
+    /// The pin's name is reserved, or would make the pin public although its owner has no right to share.
     #[error(
         "the pin's name is reserved; an owner needs `blockraft owner set --share` for names that begin with public/"
     )]
@@ -115,7 +118,8 @@ impl PinError {
         matches!(self, Self::Links { .. } | Self::TooLarge | Self::TooManyCodecs)
     }
 
-    /// Converts an error for a request whose first command is already committed. The leader may complete the pin later.
+    /// Converts a read or write error into an unknown outcome, for a pin request whose first command is already
+    /// committed: the leader may still complete the pin.
     pub(crate) fn after_first_step(self) -> Self {
         const BUCKET: &str =
             "the pin request started, and resumes once the bucket works: run `blockraft bucket status`";
@@ -131,7 +135,7 @@ impl PinError {
     }
 }
 
-/// The result of a [`Command::Link`](blockraft_catalog::Command::Link).
+/// Converts the outcome of a [`Command::Link`](blockraft_catalog::Command::Link) into a `Result`.
 pub(crate) fn linked(written: Written) -> Result<Written, RecordLinksError> {
     match LinkOutcome::try_from(written.outcome).map_err(WriteError::from)? {
         LinkOutcome::Linked | LinkOutcome::AlreadyLinked => Ok(written),
@@ -140,15 +144,16 @@ pub(crate) fn linked(written: Written) -> Result<Written, RecordLinksError> {
     }
 }
 
-/// The present blocks among `missing`, whose links aren't recorded.
+/// Returns the entries of `missing` whose block is stored, but whose links aren't recorded yet.
 pub(crate) fn unread(missing: &[MissingDagNode]) -> Vec<DagNodeId> {
     missing.iter().filter(|missing| missing.lack == MissingDagNodePart::Links).map(|missing| missing.dag_node).collect()
 }
 
-/// Limit for the list of missing blocks and links.
+/// The maximum number of missing blocks and links that are listed.
 pub(crate) const MISSING_MAX: usize = 1_000;
 
-/// How long a request spends releasing the blocks of a gradual pin. The leader does the rest.
+/// The maximum time that an unpin request spends releasing the blocks of a gradual pin. The leader releases the rest in
+/// the background.
 pub(crate) const RELEASE_TIME_MAX: Duration = Duration::from_secs(2);
 
 #[cfg(test)]

@@ -9,8 +9,8 @@ use crate::pins::options::new_pin;
 use crate::pins::pin_set::PinSet;
 
 impl PinSet {
-    /// Builds the request that selects an existing pin. If there is no other unnamed pin, the empty name selects an
-    /// unnamed pin request.
+    /// Builds the catalog request that identifies an existing pin. An empty name selects the ordinary unnamed pin or,
+    /// if there is none, the pin of an unnamed pin request.
     pub(crate) async fn existing(
         &self,
         root: &Cid,

@@ -6,14 +6,14 @@
 use blockraft_catalog::PinId;
 use blockraft_types::Position;
 
-/// An open gradual pin.
+/// The result of creating a gradual pin, or of finding that it exists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OpenedPin {
     /// The id of the pin.
     pub pin: PinId,
     /// Whether a pin with the same root, mode and name existed.
     pub existed: bool,
-    /// The position as of which the pin is open.
+    /// A log position at which the pin exists.
     pub position: Position,
 }
 
@@ -22,14 +22,14 @@ pub struct OpenedPin {
 pub enum PinProgress {
     /// The pin holds all blocks of the DAG.
     Complete {
-        /// The position of the last step.
+        /// The log position of the last pinning step.
         position: Position,
     },
     /// The time limit was reached. The next call, on any node, continues from here.
     GoesOn {
-        /// The known blocks that the pin has yet to hold.
+        /// The number of blocks that have been discovered but aren't pinned yet.
         wanted: u64,
-        /// The position of the last step.
+        /// The log position of the last pinning step.
         position: Position,
     },
 }
@@ -39,18 +39,18 @@ pub enum PinProgress {
 pub enum ReleaseProgress {
     /// The pin is gone, or did not exist.
     Released {
-        /// The position of the last step.
+        /// The log position of the last release step.
         position: Position,
     },
     /// The time limit was reached. The leader releases the remaining blocks.
     GoesOn {
-        /// The position of the last step.
+        /// The log position of the last release step.
         position: Position,
     },
 }
 
 impl ReleaseProgress {
-    /// The position of the last step.
+    /// The log position of the last release step.
     #[must_use]
     pub const fn position(&self) -> Position {
         match self {

@@ -12,8 +12,9 @@ use crate::pins::pin_set::PinSet;
 use crate::read::read_error::ReadError;
 
 impl PinSet {
-    /// The root for [`add_in`](Self::add_in) and [`pin_request`](Self::pin_request). Stores the [`IdentityCidPlaceholder`] of an identity CID, which
-    /// can be collected until a pin holds it: call this method before each attempt.
+    /// Converts a CID into the root argument of [`add_in`](Self::add_in) and [`pin_request`](Self::pin_request). For an
+    /// identity CID, it also stores the [`IdentityCidPlaceholder`] block. GC can remove that block until it is pinned,
+    /// so call this method before each attempt.
     ///
     /// # Errors
     /// See [`WriteError`].

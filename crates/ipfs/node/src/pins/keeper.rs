@@ -26,12 +26,13 @@ use crate::request_record::{RequestLog, RequestRecord};
 use crate::runtime;
 use crate::swarm::fetch_cleanup::FetchCleaner;
 
-/// Reports the clock, and runs the keeper's background tasks whenever the node leads, until the node has stopped.
+/// Runs the keeper until the node stops: reports this node's clock for pin expiry, and runs the keeper's background
+/// tasks whenever the node is the leader.
 pub(crate) async fn keep_pins(shared: Weak<NodeState>) {
     let parts = shared.upgrade().map(|shared| (shared.driver.roles(), shared.reader.clone(), shared.writer.clone()));
     let Some((roles, reader, writer)) = parts else { return };
-    // The tasks choose their commands by reading the catalog, which an earlier release may have left without a pin index,
-    // and with unconverted usage.
+    // Wait for the cluster version upgrade first. The keeper's tasks read the catalog, which an earlier release may
+    // have left without a pin index, and with usage records in the old format.
     if reader.await_version(ClusterVersion::NEWEST).await.is_err() {
         return;
     }
@@ -57,7 +58,7 @@ pub(crate) async fn keep_pins(shared: Weak<NodeState>) {
 }
 
 pub(crate) struct NodePinKeeperHost {
-    /// Weak, since a node stops with its last handle.
+    /// A weak reference, so that the keeper doesn't prevent the node from stopping when its last handle is dropped.
     shared: Weak<NodeState>,
     id: NodeId,
     reader: BlockReader,
@@ -183,7 +184,7 @@ impl PinKeeperReplica for BlockReader {
 }
 
 impl BlockReader {
-    /// The links in a block of this replica; none if the block is absent.
+    /// Reads a block from this replica, and decodes its links. Returns no links if the block is absent.
     pub(crate) async fn links_in_block(&self, dag_node: DagNodeId) -> Result<DagLinks, PinError> {
         let Some(block) = self.get(dag_node.multihash, Consistency::Local).await?.value else {
             return Ok(DagLinks::default());
@@ -192,7 +193,7 @@ impl BlockReader {
     }
 }
 
-/// How long the node withholds a clock that has jumped ahead.
+/// How long the node delays reporting its wall clock for pin expiry after the clock has jumped ahead.
 const CLOCK_JUMP_HOLD: Duration = Duration::from_secs(3_600);
 
 /// Roughly how long the keeper works on one pin at a time.

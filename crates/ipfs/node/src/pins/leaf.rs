@@ -56,5 +56,6 @@ async fn put_and_pin(node: Node, block: Block, request: RequestCommand) -> Resul
     }
 }
 
-/// The links of longer blocks take too long to read on a thread of the runtime.
+/// The maximum block size for the put-and-pin fast path. Decoding the links of a larger block would take too long on a
+/// runtime thread.
 const LEAF_BYTES_MAX: usize = 257 << 10;

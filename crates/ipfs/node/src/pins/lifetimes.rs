@@ -13,8 +13,9 @@ use crate::pins::pin_set::PinSet;
 use crate::read_response::ReadResponse;
 
 impl PinSet {
-    /// Gives an existing pin the [expiry of this set](Self::expiring), even if that is earlier or none. The extent,
-    /// name and CID version in `options` select the pin. Returns whether there is such a pin.
+    /// Sets an existing pin's expiry to the [one configured for this set](Self::expiring), even if that shortens or
+    /// removes the expiry. The extent, name and CID version in `options` select the pin. Returns whether there is such
+    /// a pin.
     ///
     /// # Errors
     /// See [`PinError`].
@@ -35,8 +36,8 @@ impl PinSet {
         }
     }
 
-    /// Pins `root`, and moves the reference there if `expects` accepts its CID. Returns the previous CID, which
-    /// `expects` has refused if the reference wasn't moved.
+    /// Pins `root`, and points the reference `name` at it if `expects` accepts the reference's current CID. Returns
+    /// that CID, whether or not `expects` accepted it.
     ///
     /// The root becomes the current version of the reference, which counts towards the quota of this set's owner. Unless
     /// the reference is a site or has a [number of versions](crate::Node::keep_versions_in), the root also gets a pin without a
@@ -61,7 +62,8 @@ impl PinSet {
             && self.node.tenant_version(name, root).await?.is_some();
         let adds_unnamed = !manages_pins && !is_rollback;
         let mut pins = Vec::from_iter(adds_unnamed.then(|| (self.clone(), PinOptions::default())));
-        // The catalog adds a version by itself, but charges no owner for it.
+        // Pin the new version explicitly unless nobody has to be charged for it: the catalog would add the version by
+        // itself, but wouldn't charge an owner.
         let Some(version) = name.version_pin().filter(|_| !adds_unnamed || self.owner().is_some()) else {
             return self.pin_and_move(name, root, &pins, &expects).await;
         };
@@ -109,5 +111,5 @@ impl PinSet {
     }
 }
 
-/// How often a deployment is tried while others change the same reference.
+/// The maximum number of attempts to deploy while other clients change the same reference.
 const ATTEMPTS_MAX: usize = 20;

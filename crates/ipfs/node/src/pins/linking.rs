@@ -6,7 +6,7 @@ use blockraft_files::dag::links::{LinksLimits, links, stored};
 
 use crate::pins::dag::PinError;
 
-/// The stored blocks that a block links to, also through identity CIDs.
+/// Decodes a block's links to other blocks, including links nested inside identity CIDs.
 pub(crate) fn links_of(dag_node: DagNodeId, bytes: &[u8]) -> Result<DagLinks, PinError> {
     let dag_node = DagNodeId { codec: IdentityCidPlaceholder::unmarked(dag_node.codec), ..dag_node };
     let limits = LinksLimits::WIDE;
@@ -15,5 +15,5 @@ pub(crate) fn links_of(dag_node: DagNodeId, bytes: &[u8]) -> Result<DagLinks, Pi
     DagLinks::wide(found.iter().filter_map(DagNodeId::of)).map_err(|_| PinError::TooLarge)
 }
 
-/// How many blocks all requests together hold in memory to read their links.
+/// The maximum number of blocks, across all requests, that are loaded at once to read their links.
 pub(crate) const LINK_READS_MAX: usize = 8;

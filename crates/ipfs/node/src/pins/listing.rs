@@ -21,10 +21,10 @@ use crate::read_response::ReadResponse;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct CoveringPinsPage {
-    /// The pins of the block itself, and of roots above the block.
+    /// The pins whose root is the block itself or one of its ancestors.
     pub pins: Vec<PinInfo>,
-    /// The number of further pins from earlier releases, whose roots only a walk can name. Counted only if one page has
-    /// all pins.
+    /// The number of additional covering pins, set by earlier releases, whose roots can only be found by walking DAGs.
+    /// Counted only if all pins fit on one page.
     pub untraced: u64,
     /// The `after` for the next page; `None` at the end.
     pub next: Option<PinId>,
@@ -41,7 +41,8 @@ impl PinSet {
         Ok(pins)
     }
 
-    /// The pins of these roots in this node's replica, for each root the oldest first. Only for the node's front ends.
+    /// Lists the pins of these roots from this node's replica, oldest first for each root. Only for the node's front
+    /// ends.
     #[doc(hidden)]
     pub async fn of_roots(&self, roots: BTreeSet<DagNodeId>) -> Result<Vec<PinInfo>, ReadError> {
         let owner = self.owner.clone();
@@ -57,7 +58,8 @@ impl PinSet {
         Ok(pins)
     }
 
-    /// A page of all pins, in the order of their roots. The pins of one block share a page, the oldest first.
+    /// Returns one page of the pin list, sorted by root. All pins with the same root block are on the same page, oldest
+    /// first.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -98,7 +100,7 @@ impl PinSet {
         Ok(ReadResponse { value: PinPage { items, next }, position })
     }
 
-    /// A page of about `limit` (1 to 1,000) pins that cover a block, as of now.
+    /// Returns a page of about `limit` (1 to 1,000) pins that cover a block. The read is linearizable.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -151,13 +153,14 @@ impl PinSet {
             }
             Ok(merged)
         };
-        // This node has applied all entries that the page reflects.
+        // A local read is enough: this node has already applied all entries that the page reflects.
         self.node.shared.reader.read_aside(look).await
     }
 }
 
 impl PinSet {
-    /// The pins with a matching root and name, the oldest first, as of now. One name selects no pin of another owner.
+    /// Lists the pins that match `root` and `names`, oldest first, with a linearizable read. A filter for one specific
+    /// name matches only pins of this set's owner.
     pub(crate) async fn pins_named(
         &self,
         root: PinRoot,
@@ -205,7 +208,8 @@ fn pins_of<T: Table>(
     }
 }
 
-/// Whether `other` has all the information of `pin`, and ranks higher: a complete pin first, then the older pin.
+/// Whether `pin` is a redundant duplicate of `other`: `other` has all of its information, and is preferred. A complete
+/// pin is preferred, and then the older pin.
 fn repeats(pin: &PinInfo, other: &PinInfo) -> bool {
     (pin.root.dag_node(), pin.extent, &pin.name) == (other.root.dag_node(), other.extent, &other.name)
         && pin.owner == other.owner

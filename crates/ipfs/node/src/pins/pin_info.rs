@@ -14,11 +14,11 @@ pub struct PinInfo {
     pub root: PinRoot,
     /// The CID that was pinned. For an identity CID whose placeholder block is absent, the CID of the placeholder.
     pub cid: Cid,
-    /// How much the pin covers.
+    /// Whether the pin is direct or recursive.
     pub extent: PinExtent,
-    /// The name; empty without a name.
+    /// The pin's name; empty for an unnamed pin.
     pub name: Label,
-    /// The [metadata](Self::meta), and the note about a pin request.
+    /// The user's [metadata](Self::meta), plus an internal entry if the pin came from a pin request.
     pub notes: Notes,
     /// Whether the pin covers all its blocks.
     pub is_complete: bool,
@@ -49,7 +49,7 @@ impl PinInfo {
         self.is_complete && self.extent == PinExtent::Recursive
     }
 
-    /// `None` for a pin that is being released.
+    /// Converts an entry of the catalog's pin list; `None` for a pin that is being released, or is internal.
     pub(crate) fn listed(listed: ListedPin) -> Option<Self> {
         match listed {
             ListedPin::Gradual { id, pin } => Self::gradual((id, *pin)),
@@ -57,12 +57,13 @@ impl PinInfo {
         }
     }
 
-    /// `None` for a pin that is being released, or is internal.
+    /// Converts a gradual pin's catalog record; `None` for a pin that is being released, or is internal.
     pub(crate) fn gradual((id, pin): (PinId, GradualPin)) -> Option<Self> {
         if pin.is_internal() { None } else { Self::by_name((id, pin)) }
     }
 
-    /// For a caller that gave the pin's name. `None` for a pin that is being released, or belongs to MFS.
+    /// Converts a gradual pin's catalog record for a caller that asked for the pin by name, and so may see internal
+    /// pins. `None` for a pin that is being released, or belongs to MFS.
     pub(crate) fn by_name((id, pin): (PinId, GradualPin)) -> Option<Self> {
         (pin.phase != PinPhase::Releasing && !pin.is_mfs_pin()).then(|| Self {
             root: pin.root_with_cid_version(),

@@ -42,7 +42,7 @@ pub enum PinRequestError {
     /// This existing pin has the same root and name, but different metadata.
     #[error("pin {0} has this root and name with other metadata: replace that pin, or choose another name")]
     OtherMeta(PinId),
-    /// The fetch wasn't recorded.
+    /// The fetch of the pin's blocks from the IPFS network couldn't be scheduled.
     #[error(transparent)]
     Fetch(#[from] FetchError),
     /// The replaced pin is gone, or the new pin was refused.
@@ -51,7 +51,7 @@ pub enum PinRequestError {
     /// The pins couldn't be read.
     #[error(transparent)]
     Read(#[from] ReadError),
-    /// A write isn't known to have happened.
+    /// A write failed, or its outcome is unknown.
     #[error(transparent)]
     Write(#[from] WriteError),
 }
@@ -101,7 +101,7 @@ impl PinRequest {
 
     pub(crate) fn notes(&self, replaces: Option<PinId>) -> Result<Notes, PinRequestError> {
         let replaces = replaces.map(|id| format!(" {id}")).unwrap_or_default();
-        // An identity CID may be too long for a note, and has only one version.
+        // Don't record an identity CID in the note: it may be too long, and there is no CID version to remember.
         let cid = if PinRoot::for_cid(&self.cid).is_placeholder() { String::new() } else { self.cid.to_string() };
         let mut notes = self.meta.clone();
         notes.insert(label(PIN_REQUEST_NOTE)?, label(&format!("{} {cid}{replaces}", self.milliseconds))?);
@@ -110,14 +110,15 @@ impl PinRequest {
 }
 
 impl PinInfo {
-    /// The id, if a pinning service knows the pin: a recursive pin that came from a pin request, or that a user named.
+    /// The pin's id in the Pinning Service API. `None` unless the pin is recursive, and came from a pin request or was
+    /// named by a user.
     #[must_use]
     pub fn pin_request_id(&self) -> Option<PinId> {
         let is_known = !self.name.as_str().is_empty() || self.ordered_at().is_some();
         self.id.filter(|_| is_known && self.extent == PinExtent::Recursive && self.name.kept_reference().is_none())
     }
 
-    /// The name as the client gave it; empty without a name.
+    /// The pin's name as the client gave it; empty for an unnamed pin.
     #[must_use]
     pub fn ordered_name(&self) -> &str {
         if self.name.as_str() == NAMELESS { "" } else { self.name.as_str() }

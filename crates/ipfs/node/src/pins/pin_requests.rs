@@ -25,7 +25,7 @@ use crate::read::read_error::ReadError;
 pub enum PinState {
     /// Work on the pin hasn't started yet.
     Queued,
-    /// Further steps can cover more blocks.
+    /// Pinning is in progress, and can continue with the blocks that are present.
     Pinning,
     /// The pin waits for these blocks. If the list has 100 entries, more may be missing.
     Lacks(Vec<DagNodeId>),
@@ -38,11 +38,11 @@ pub enum PinState {
 }
 
 impl PinSet {
-    /// Opens a recursive pin that stays while blocks are missing, or finds the pin with this root, CID version and
-    /// name.
+    /// Creates a recursive pin that waits for missing blocks instead of failing, or finds the existing pin with this
+    /// root, CID version and name.
     ///
-    /// The leader completes the pin a few seconds after its blocks have arrived, and [`fill`](Self::fill) at once.
-    /// [`cancel`](Self::cancel) removes the pin.
+    /// The leader completes the pin a few seconds after its blocks have arrived, and [`fill`](Self::fill) completes it
+    /// at once. [`cancel`](Self::cancel) removes the pin.
     ///
     /// # Errors
     /// See [`WriteError`].
@@ -59,7 +59,7 @@ impl PinSet {
         self.open_waiting(request).await
     }
 
-    /// Opens or finds a pin that stays while blocks are missing.
+    /// Creates a pin that waits for missing blocks instead of failing, or finds the existing one.
     pub(crate) async fn open_waiting(&self, mut request: NewPin) -> Result<OpenedPin, PinError> {
         request.waits = true;
         loop {
@@ -69,7 +69,7 @@ impl PinSet {
                 DagOutcome::PinExists { pin } | DagOutcome::AlreadyPinned { pin } => {
                     return Ok(OpenedPin { pin, existed: true, position });
                 }
-                // The pin was removed before its id was known here.
+                // Retry: the pin was removed before this node learned its id.
                 DagOutcome::PinAbsent => {}
                 outcome => return Err(refusal(outcome)),
             }
@@ -118,7 +118,7 @@ impl PinSet {
         })
     }
 
-    /// The bytes of a pin's blocks, as far as a limited walk along the recorded links finds them.
+    /// A lower bound for the total size of a pin's blocks, from a limited walk along the recorded links.
     async fn known_bytes(&self, root: &Cid, extent: PinExtent) -> Option<u64> {
         let root = DagNodeId::of(root)?;
         let sum = self.node.shared.reader.read_aside(move |rows| {
@@ -131,7 +131,7 @@ impl PinSet {
         sum.await.ok()
     }
 
-    /// Explains [`PinState::OverQuota`], with the sizes.
+    /// Builds the message for [`PinState::OverQuota`], with the pin's size and the owner's usage and quota.
     #[doc(hidden)]
     pub async fn quota_refusal(&self, id: PinId) -> Result<String, ReadError> {
         let pin = self.node.gradual_pin(id, Consistency::Local).await?.value;
@@ -169,8 +169,8 @@ impl PinSet {
             PinPhase::Filling => return Ok(if pin.vertices == 0 { PinState::Queued } else { PinState::Pinning }),
         }
         let missing = self.node.missing_for_pin(id, None, LACKING_MAX, Consistency::Local).await?.value.items;
-        // Blocks that have arrived aren't listed as missing, and the pin can acquire them. Links are read from present
-        // blocks, and may lead to more blocks.
+        // The pin can still progress if some blocks that it waited for have arrived, and so are no longer listed as
+        // missing, or if a present block has links that haven't been read yet.
         let has_news = (missing.len() as u64) < pin.frontier.lacking.min(LACKING_MAX as u64);
         if missing.is_empty() || has_news || missing.iter().any(|missing| missing.lack == MissingDagNodePart::Links) {
             return Ok(PinState::Pinning);

@@ -55,7 +55,7 @@ pub enum Pinning {
     Done(Written),
     /// The time limit was reached. The links read so far are recorded, and the next call continues from there.
     GoesOn {
-        /// The position of the last step.
+        /// The log position of the last pinning step.
         position: Position,
     },
 }
@@ -82,8 +82,9 @@ impl PinSet {
         }
     }
 
-    /// Works on a pin for about five seconds, for a server whose client asks again. If a request id is given, each call
-    /// needs a new one. `root` comes from [`prepare_root`](Self::prepare_root).
+    /// Works on a pin for up to about five seconds. Meant for a server whose client repeats the request until the pin
+    /// is complete. If a request id is given, each call needs a new one. `root` comes from
+    /// [`prepare_root`](Self::prepare_root).
     ///
     /// # Errors
     /// See [`PinError`].
@@ -95,11 +96,12 @@ impl PinSet {
     ) -> Result<Pinning, PinError> {
         let attempted = self.attempt_pin(request_id, new_pin(root, options)?, Instant::now() + WORK_SLICE).await;
         let Err(PinError::Incomplete { mut missing, position }) = attempted else { return attempted };
-        // If GC has removed an identity placeholder, the next attempt stores it again.
+        // Report only blocks that the caller has to supply. If GC has removed an identity placeholder, the next attempt
+        // stores it again.
         missing.retain(|missing| {
             missing.lack == MissingDagNodePart::Block && !PinRoot::any(missing.dag_node).is_placeholder()
         });
-        // If no block is absent, the last ones have arrived in the meantime.
+        // An empty list means that the missing blocks have arrived in the meantime, so pinning can continue.
         if missing.is_empty() {
             Ok(Pinning::GoesOn { position })
         } else {
@@ -137,7 +139,7 @@ impl PinSet {
         Ok(ReadResponse { value: value.widest, position })
     }
 
-    /// Removes pins like [`remove_in`](Self::remove_in), and also names the owners whose pins of `root` remain.
+    /// Removes pins like [`remove_in`](Self::remove_in), and also returns the other owners whose pins of `root` remain.
     ///
     /// # Errors
     /// See [`PinError`].
@@ -159,7 +161,7 @@ impl PinSet {
         Ok(ReadResponse { value, position: removed.position })
     }
 
-    /// Ends an import and changes a reference if the new target has a complete recursive pin: both or neither.
+    /// Atomically ends an import and changes a reference, if the new target has a complete recursive pin.
     ///
     /// The pin of an identity CID that leads to stored blocks is looked up before the change. If a request id is given,
     /// the client has to do that lookup.
@@ -173,8 +175,9 @@ impl PinSet {
         change: ReferenceChange,
     ) -> Result<Position, PublishError> {
         let is_kept = |pin: &PinInfo| self.owns(pin) && pin.keeps_dag();
-        // The catalog doesn't read links inside an identity CID, so check here. With a request id, the call may be a
-        // retry, and a lookup could reject a change that was already made.
+        // The catalog doesn't follow links inside an identity CID, so check here that such a target is pinned. Skip the
+        // check if there is a request id: the call may be a retry, and the check could reject a change that was already
+        // made.
         if request_id.is_none()
             && let Some(target) = change.target.as_ref().filter(|target| inlines_links(&target.0))
             && !self.of(&target.0).await.map_err(|error| self.node.unread(&error))?.iter().any(is_kept)

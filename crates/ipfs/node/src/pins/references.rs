@@ -11,7 +11,7 @@ use crate::node::blocks::foreign_outcome;
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ReferenceError {
-    /// The reference is not as expected: read it again.
+    /// The reference doesn't have the expected target. Read it again before retrying.
     #[error("the reference was changed meanwhile, as of {position}")]
     Differs {
         /// The position of the refused change.
@@ -20,12 +20,12 @@ pub enum ReferenceError {
     /// The MFS reference can only move to a root that has an MFS pin.
     #[error("the new MFS root has no MFS pin")]
     NotPinned,
-    /// The write isn't known to have happened.
+    /// The write failed, or its outcome is unknown.
     #[error(transparent)]
     Write(#[from] WriteError),
 }
 
-/// What to publish: every part is optional.
+/// A request to end an import, check a pin and change a reference. Every part is optional.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PublishRequest {
     /// The import to end.
@@ -49,13 +49,13 @@ pub enum PublishError {
     /// The pin doesn't hold all blocks of its DAG.
     #[error("the pin isn't complete")]
     PinIncomplete,
-    /// The reference is not as expected.
+    /// The reference doesn't have the expected target.
     #[error("the reference was changed meanwhile")]
     ReferenceDiffers,
-    /// The write isn't known to have happened.
+    /// The write failed, or its outcome is unknown.
     #[error(transparent)]
     Write(#[from] WriteError),
-    /// The owner doesn't exist, or wasn't given the reference.
+    /// The owner doesn't exist, or has no right to change this reference.
     #[error("the owner may not move the reference: grant it with `blockraft owner set --ref`")]
     NotAllowed,
 }

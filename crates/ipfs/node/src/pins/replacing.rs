@@ -1,4 +1,4 @@
-//! Replaces a pin, without a moment in which the blocks of both pins could be collected.
+//! Replaces a pin, keeping the blocks that the old and the new pin share protected from GC throughout.
 
 use core::time::Duration;
 
@@ -36,8 +36,8 @@ impl PinSet {
         let pin = self.get(old, Consistency::Linearizable).await?.filter(|pin| pin.pin_request_id().is_some());
         let pin = pin.ok_or(PinError::Gone { pin: old })?;
         if !is_same_pin(&pin_request, &pin) {
-            // If the new DAG had lost blocks, the catalog would still consider the new pin complete, and remove the old
-            // one.
+            // Refuse a new DAG with lost blocks: the catalog would still consider the new pin complete, and remove the
+            // old one.
             self.node.check_none_lost(PinRoot::for_cid(&pin_request.cid), PinMode::Recursive).await?;
         }
         let pins = Self { owner: pin.owner.clone(), ..self.clone() };
@@ -92,8 +92,8 @@ impl PinSet {
             if is_fetched && !old.is_complete {
                 let later = self.replaced(id, new).await?;
                 let oldest = self.get(later.last().copied().unwrap_or(id), Consistency::Local).await?;
-                // The client is returning to an earlier pin, or the old pin protects nothing. Their fetches would be
-                // wasted.
+                // Release the superseded pins right away if the client is returning to an earlier pin, or if the old
+                // pin protects no blocks. Continuing their fetches would be wasted work.
                 if oldest.is_some_and(|pin| pin.notes.replaced_pin() == Some(new))
                     || (old.notes.replaced_pin().is_none() && !self.has_root(&old.cid).await?)
                 {
@@ -113,7 +113,7 @@ impl PinSet {
     ) -> Result<(), Box<dyn core::error::Error + Send + Sync>> {
         if !begun.is_fetched {
             match self.hold_present(begun.new).await {
-                // The leader continues when enough quota is free.
+                // Not a failure: the leader finishes the replacement once enough quota is free.
                 Err(PinError::OverQuota) => return Ok(()),
                 held => held?,
             }
@@ -122,7 +122,7 @@ impl PinSet {
         Ok(())
     }
 
-    /// Lets a pin hold as many blocks as possible.
+    /// Advances a pin over all blocks that are present. Missing or malformed blocks are not an error.
     async fn hold_present(&self, pin: PinId) -> Result<(), PinError> {
         match self.fill(pin).await {
             Err(error) if error.is_unfit() || matches!(error, PinError::Incomplete { .. }) => Ok(()),
@@ -139,7 +139,7 @@ fn is_same_pin(pin_request: &PinRequest, old: &PinInfo) -> bool {
     old.root.matches(&PinRoot::for_cid(&pin_request.cid)) && old.ordered_name() == pin_request.name.as_str()
 }
 
-/// A replacement whose new pin is open.
+/// A pin replacement whose new pin has been created, but whose old pin hasn't been removed yet.
 struct PendingPinReplacement {
     new: PinId,
     is_fetched: bool,

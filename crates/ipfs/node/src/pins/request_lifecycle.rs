@@ -21,7 +21,8 @@ impl PinSet {
     /// Opens the pin for a pin request, or finds the pin of an identical request. A replacement that was requested
     /// earlier no longer removes that pin.
     ///
-    /// The leader completes the pin a few seconds after its blocks have arrived, and [`fill`](Self::fill) at once.
+    /// The leader completes the pin a few seconds after its blocks have arrived, and [`fill`](Self::fill) completes it
+    /// at once.
     ///
     /// # Errors
     /// See [`PinRequestError`].
@@ -38,7 +39,7 @@ impl PinSet {
     /// Works on a pin until the pin is complete, also across a change of leader.
     ///
     /// # Errors
-    /// See [`PinError`]. The pin keeps what it holds.
+    /// See [`PinError`]. After an error, the blocks pinned so far stay pinned.
     pub async fn fill(&self, pin: PinId) -> Result<(), PinError> {
         loop {
             match self.node.advance_pin(pin, WORK_SLICE).await {
@@ -51,8 +52,8 @@ impl PinSet {
         }
     }
 
-    /// Removes the pin with this id, if it exists. The blocks of a large DAG become collectable a while later. A
-    /// version that a reference keeps stays.
+    /// Removes the pin with this id, if it exists. The blocks of a large DAG become collectable a while later. A pin
+    /// that holds a retained version of a reference isn't removed.
     ///
     /// # Errors
     /// See [`WriteError`]. The call may be repeated after any error.
@@ -65,7 +66,8 @@ impl PinSet {
         Ok(())
     }
 
-    /// Why a pin can never be complete, if a short look at the next few blocks of the pin finds a malformed block.
+    /// Checks the pin's next few blocks for a defect, such as a malformed block, that prevents the pin from ever
+    /// completing.
     pub async fn defect(&self, pin: PinId) -> Option<PinError> {
         let look = async {
             let missing = self.node.missing_for_pin(pin, None, LOOKS_MAX, Consistency::Local).await.ok()?.value.items;
@@ -89,8 +91,8 @@ impl PinSet {
             let mut known = self.of(&pin_request.cid).await?;
             known.retain(|pin| self.owns(pin));
             let name = stored_name(pin_request, &known)?;
-            // A pin request that reaches the catalog cancels pending replacements of its pin, so any refusal has to
-            // happen first.
+            // Check for conflicting metadata before submitting the request: once it reaches the catalog, it cancels
+            // pending replacements of its pin.
             let mut alike =
                 known.iter().filter(|pin| pin.name == name && pin.root.matches(&PinRoot::for_cid(&pin_request.cid)));
             if !alike.clone().any(|pin| pin_request.repeats(pin))
@@ -105,7 +107,7 @@ impl PinSet {
                     PinError::Write(error) => PinRequestError::Write(error),
                     error => error.into(),
                 })?;
-            // GC may have removed the placeholder of an identity CID before the pin was open.
+            // Store an identity CID's placeholder again: GC may have removed it before the pin was created.
             self.prepare_root(&pin_request.cid).await?;
             if opened.existed
                 && self.get(opened.pin, Consistency::Linearizable).await?.is_some_and(|pin| !pin_request.repeats(&pin))
@@ -122,7 +124,8 @@ impl PinSet {
         if self.get(pin, Consistency::Linearizable).await?.is_some_and(|pin| pin.is_complete) {
             return Ok(false);
         }
-        // A step without the root would only make the pin look failed until the fetch is recorded.
+        // Try to complete the pin from the cluster's blocks only if its root is present. Otherwise the attempt would
+        // make the pin look failed until the fetch is recorded.
         if self.has_root(&pin_request.cid).await?
             && let Ok(Ok(PinProgress::Complete { .. })) =
                 timeout(2 * LOCAL_SEARCH_TIMEOUT, self.node.advance_pin(pin, LOCAL_SEARCH_TIMEOUT)).await
@@ -133,21 +136,22 @@ impl PinSet {
         Ok(true)
     }
 
-    /// Whether the block of a root is in the catalog, or inside of the CID.
+    /// Whether the root block is in the catalog. Always true for an identity CID, which contains its block.
     pub(crate) async fn has_root(&self, root: &Cid) -> Result<bool, ReadError> {
         let Some(name) = root.multihash() else { return Ok(true) };
         Ok(self.node.catalog_row(*name, Consistency::default()).await?.is_some())
     }
 }
 
-/// The name under which the catalog stores the pin. The catalog's unnamed pin belongs to the operator, unless a pin
-/// request opened it.
+/// The name under which the catalog stores a pin request's pin. An unnamed request gets a reserved name, because the
+/// catalog's unnamed pin belongs to the operator, unless a pin request created it.
 fn stored_name(pin_request: &PinRequest, known: &[PinInfo]) -> Result<Label, PinRequestError> {
     let is_ordered = known.iter().any(|pin| pin.name.as_str().is_empty() && pin.ordered_at().is_some());
     if is_ordered || !pin_request.name.as_str().is_empty() { Ok(pin_request.name.clone()) } else { label(NAMELESS) }
 }
 
-/// How long a pin request looks for its blocks in the cluster. Kubo dials the delegates only after it has the response.
+/// How long a pin request tries to complete from the cluster's own blocks before it starts a fetch. Kept short, because
+/// Kubo dials the delegates only after it has the response.
 const LOCAL_SEARCH_TIMEOUT: Duration = Duration::from_millis(250);
 
 const WORK_SLICE: Duration = Duration::from_secs(1);

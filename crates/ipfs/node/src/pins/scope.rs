@@ -1,4 +1,4 @@
-//! The owner of a [`PinSet`]: the pins that the set sees, and the author of its commands.
+//! The owner of a [`PinSet`], which determines the pins that the set sees and on whose behalf it writes.
 
 use blockraft_catalog::{CommandAuthor, DagOutcome, Owner, RequestCommand};
 use blockraft_node_core::member::write_error::WriteError;
@@ -8,9 +8,11 @@ use crate::pins::pin_info::PinInfo;
 use crate::pins::pin_set::PinSet;
 
 impl PinSet {
-    /// Lists, sets and removes only pins of this owner, within its rights and its quota.
+    /// Restricts the set to one owner: it lists, sets and removes only that owner's pins, within the owner's rights and
+    /// quota.
     ///
-    /// The methods that only fill, fetch or watch a pin take any id: check an id from outside with [`get`](Self::get).
+    /// The methods that only fill, fetch or watch a pin don't check its owner, so check an untrusted id with
+    /// [`get`](Self::get) first.
     #[must_use]
     pub fn of_owner(self, owner: Owner) -> Self {
         Self { owner: Some(owner), ..self }
@@ -29,7 +31,8 @@ impl PinSet {
         Self { expires, ..self }
     }
 
-    /// Dates new pins at this time, in milliseconds since 1970, for pins that come from another system.
+    /// Sets the creation time of new pins, in milliseconds since 1970. Meant for pins that are migrated from another
+    /// system.
     #[must_use]
     pub fn dated(self, time: Option<u64>) -> Self {
         Self { time, ..self }
@@ -39,12 +42,12 @@ impl PinSet {
         self.owner.is_none() || self.owns(pin)
     }
 
-    /// Whether a request may rely on the pin.
+    /// Whether the pin has the same owner as this set, or neither has an owner.
     pub(crate) fn owns(&self, pin: &PinInfo) -> bool {
         self.owner == pin.owner
     }
 
-    /// Carries out a command once, with its author.
+    /// Executes a command exactly once, on behalf of this set's owner.
     pub(crate) async fn request(
         &self,
         request_id: Option<RequestId>,

@@ -104,7 +104,7 @@ impl PinSet {
         Ok(Some(ReadResponse { value: rows, position: page.position }))
     }
 
-    /// Why a pin can't continue by itself, and what to do.
+    /// Explains why a pin is stuck, and what the user should do; `None` if it isn't stuck.
     async fn obstacle(&self, id: PinId, deadline: Instant) -> Result<Option<String>, ReadError> {
         // Read the fetch state first, because its record is deleted when the pin completes.
         let fetch = self.fetch_state(id, Consistency::Local).await?;
@@ -133,7 +133,8 @@ fn row_of(pin: &PinInfo) -> PinRow {
     row.id = pin.id.map(|id| id.to_string());
     row.name = pin.ordered_name().to_owned();
     row.owner = pin.owner.as_ref().map(ToString::to_string);
-    // The pin of an interrupted deploy has an expiry, and isn't a version of the reference.
+    // Show the reference only for a pin without an expiry. A pin with one is left over from an interrupted deploy, and
+    // isn't a version of the reference.
     row.reference = pin.name.kept_reference().filter(|_| pin.expires.is_none()).map(str::to_owned);
     row.bytes = pin.progress.filter(|_| pin.is_measured || !pin.is_complete).map(|held| held.bytes);
     row.created = pin.created.map(|milliseconds| milliseconds / 1_000);
@@ -142,10 +143,11 @@ fn row_of(pin: &PinInfo) -> PinRow {
     row
 }
 
-/// Marks a cursor among the pins of one root. The number of pins listed so far follows.
+/// The prefix of a search cursor that points into the pins of one root. It is followed by the number of pins listed so
+/// far.
 const BY_ROOT: &str = "root-";
 
-/// How long a page may read blocks in search of malformed ones.
+/// The maximum time that one page of search results spends checking incomplete pins for malformed blocks.
 const DEFECTS_TIME: Duration = Duration::from_secs(3);
 
 /// Limits the length of the explanation for a stuck pin, because a page has to fit in a frame header.

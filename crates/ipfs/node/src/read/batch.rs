@@ -1,6 +1,6 @@
 //! Batched reads: one catalog lookup for all blocks, then their bytes in any order.
 //!
-//! One read index suffices, and none is taken if this replica is up to date and has all blocks. The response carries
+//! A batch needs only one read index, and none if this replica is up to date and has all blocks. The response carries
 //! the position of the lookup: every block was present or absent at this position, as reported.
 
 use core::sync::atomic::{AtomicBool, Ordering};
@@ -18,7 +18,7 @@ use crate::read::read_error::ReadError;
 use crate::read::reader::{BlockReader, pace_repairs};
 use crate::read_response::ReadResponse;
 
-/// Blocks with known rows, whose bytes are still to be read.
+/// A batch of blocks that have been looked up in the catalog, and whose bytes are still to be read.
 ///
 /// [Finish](Self::finish) the batch before you report anything about its blocks.
 #[derive(Debug)]
@@ -49,7 +49,7 @@ impl ReadBatch {
 
     /// The bytes of the block at `index`, counted from zero; `None` if the block is absent, or was deleted meanwhile.
     ///
-    /// Repairs a bad copy here. Dropping the future stops only the waiting.
+    /// A damaged or missing local copy is repaired. Dropping the future doesn't cancel the repair.
     ///
     /// # Errors
     /// See [`ReadError`]; no error ever means that the block is absent.
@@ -63,7 +63,8 @@ impl ReadBatch {
         groups.buffered(GROUPS_MAX).concat().await
     }
 
-    /// Reads the blocks from `first` on together. Those without a good copy are then fetched or repaired individually.
+    /// Reads a group of blocks, starting at index `first`, with one call to the block store. Blocks without an intact
+    /// local copy are then fetched or repaired individually.
     fn read_group(&self, first: usize) -> BoxFuture<'_, Vec<Result<Option<Block>, ReadError>>> {
         Box::pin(async move {
             let indexes = first..self.names.len().min(first + GROUP_BLOCKS);
@@ -81,7 +82,8 @@ impl ReadBatch {
         })
     }
 
-    /// The name of the block at `index`, if the catalog lists it and it is faster to read in a group.
+    /// The multihash of the block at `index`, if the block is in the catalog and is faster to read in a group than
+    /// alone.
     fn grouped(&self, index: usize) -> Option<Multihash> {
         let name = *self.names.get(index)?;
         let row = (*self.machine.rows().get(index)?)?;
@@ -98,7 +100,7 @@ impl ReadBatch {
             if let Some(block) = self.reader.copy_or_cold(multihash, deadline).await? {
                 return Ok(Some(block));
             }
-            // Check the row again before reporting damage: a delete may have been applied in between.
+            // Look the block up again before treating its copy as damaged: it may have been deleted in the meantime.
             if self.reader.look(multihash)?.value.is_none() {
                 trace!("batch_lacked_block");
                 self.any_gone.store(true, Ordering::Relaxed);
@@ -138,7 +140,7 @@ impl ReadBatch {
         matches!(self.reader.copy(multihash, self.reader.deadline()).await, Ok(Some(_)))
     }
 
-    /// Whether the blocks are present, all as of the response's position.
+    /// Ends the batch, and returns whether each block is present as of the response's log position.
     ///
     /// The response takes precedence over the bytes that were read: a block that was read but isn't present counts as
     /// absent. A present block that couldn't be read has to be asked for again.
@@ -149,8 +151,9 @@ impl ReadBatch {
         self.end(PresenceCheckPurpose::Read).await
     }
 
-    /// As [`finish`](Self::finish), for a client that puts the blocks by name: present blocks count as put now. A
-    /// block that only an owner with a quota has stored is reported as absent, and needs an ordinary put.
+    /// As [`finish`](Self::finish), for a client that puts blocks by multihash, without sending their bytes: present
+    /// blocks are treated as if they had just been put. A block that only an owner with a quota has stored is reported
+    /// as absent, and needs an ordinary put.
     ///
     /// # Errors
     /// As [`read`](Self::read).
@@ -185,7 +188,7 @@ enum PresenceCheckPurpose {
     Put,
 }
 
-/// Drives the batch read machine until its rows are final.
+/// Drives the batch read's state machine until its catalog lookup is up to date enough to be final.
 fn follow<'a>(
     reader: &'a BlockReader,
     names: &'a [Multihash],
@@ -207,10 +210,11 @@ fn follow<'a>(
     })
 }
 
-/// The number of blocks in one call to the block store.
+/// The maximum number of blocks that are read with one call to the block store.
 const GROUP_BLOCKS: usize = 16;
 
-/// With SHA instructions, a block of this size is read alone, so that it is hashed while it is in the CPU's cache.
+/// With hardware SHA instructions, a block of at least this size is read alone instead of in a group, so that it is
+/// hashed while it is in the CPU's cache.
 const ALONE_BYTES_MIN: u32 = 64 << 10;
 
 /// The maximum number of concurrent block store calls for one batch.

@@ -26,13 +26,14 @@ impl BlockReader {
         }
     }
 
-    /// The intact local copy, or else the block from its pack. `None` if neither exists.
+    /// Reads the intact local copy of a block, or else reads the block from its pack in the bucket. `None` if neither
+    /// exists.
     ///
     /// The call continues past `deadline` as long as the bucket keeps sending blocks.
     pub(crate) async fn copy_or_cold(&self, name: Multihash, deadline: Instant) -> Result<Option<Block>, ReadError> {
         match self.copy(name, deadline).await? {
             Some(block) => Ok(Some(block)),
-            // Boxed, or the rare case would enlarge the future of every read.
+            // Boxed, so that this rare case doesn't enlarge the future of every read.
             None => Box::pin(self.without_copy(name, deadline)).await,
         }
     }
@@ -43,20 +44,21 @@ impl BlockReader {
         self.keep(block, deadline.max(self.deadline())).await.is_ok()
     }
 
-    /// Stores the copy of a visible block.
+    /// Stores a local copy of a block that is in the catalog, by passing it to the data plane as a repair.
     pub(crate) async fn keep(&self, block: Block, deadline: Instant) -> Result<(), ReadError> {
         let name = *block.multihash();
         self.await_repair(name, InputBatch::Call(Box::new(|exchange| exchange.repair_with(block.into()))), deadline)
             .await
     }
 
-    /// Whether each block is in a pack without known damage. Empty if the catalog can't tell.
+    /// Whether each block is in a pack without known damage. The result is empty if the catalog can't be read.
     pub(crate) async fn are_cold(&self, names: Vec<Multihash>) -> Vec<bool> {
         if names.is_empty() {
             return Vec::new();
         }
         let cold = self.read_aside(move |rows| {
-            // Every start asks for all evicted blocks, so each intact pack is looked up only once.
+            // Remember the intact packs, so that each is looked up only once: at every startup, this runs for all
+            // evicted blocks.
             let mut intact = BTreeSet::new();
             let is_cold = |(name, location)| match location {
                 Some(TierLocation::Packed { pack, .. }) if intact.contains(&pack) => Ok(true),
@@ -84,14 +86,16 @@ impl BlockReader {
         let failure = match self.read_packed(name, end).await {
             Some(Ok(Some(block))) => {
                 self.bucket.traffic.lock().cold_reads += 1;
-                // A local copy may have been restored meanwhile. A damaged one is left to the scrub.
+                // Offer the block for local storage only if there is still no local copy: one may have been restored
+                // meanwhile. A damaged copy is left to the scrub.
                 if let Ok(Some(Ok(Lookup::Absent))) = self.disk_stall.wait(self.deadline(), self.blocks.get(name)).await
                 {
                     self.bucket.gauge.offer(&block);
                 }
                 return Ok(Some(block));
             }
-            // A completed bucket detachment may have restored the local copy.
+            // The block is in no pack. Check for a local copy again: a bucket detachment may have restored it
+            // meanwhile.
             Some(Ok(None)) => return self.copy(name, deadline).await,
             Some(Err(error)) => error.to_string(),
             None => {
@@ -138,7 +142,8 @@ impl BlockReader {
         is_repaired
     }
 
-    /// The block from its pack; `None` if the bucket makes no progress at `end` or later.
+    /// Reads a block from its pack in the bucket. Returns `None` if `end` has passed and the bucket has stopped sending
+    /// data.
     async fn read_packed(&self, name: Multihash, end: Instant) -> Option<Result<Option<Block>, TieringError>> {
         let read = Box::pin(blockraft_node_core::tiering::read(self, &self.rows, &self.bucket.gauge, name));
         self.cache.while_moving(end, self.limits.request_timeout, read).await
@@ -171,11 +176,11 @@ impl PackSource for BlockReader {
     }
 }
 
-/// The part of a read's time that is left for the peers.
+/// The maximum part of a read's timeout that is reserved for asking the peers after the bucket has failed.
 const PEERS_TIME_MAX: Duration = Duration::from_secs(2);
 
-/// The timeout for an unresponsive bucket, and for the peers while it is unresponsive. One request keeps running, and
-/// its response marks the bucket as responsive again.
+/// The shortened timeout for the bucket, and then for the peers, while the bucket is unresponsive. One bucket request
+/// keeps running past it, and its response marks the bucket as responsive again.
 const SILENT_TIME_MAX: Duration = Duration::from_millis(300);
 
 /// How long the data plane attempts a repair, by default.

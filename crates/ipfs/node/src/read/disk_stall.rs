@@ -25,7 +25,7 @@ impl DiskStallDetector {
         Self { driver, refuses_reads: Arc::default() }
     }
 
-    /// Watches the block store, the log and the catalog. Never returns.
+    /// Periodically checks whether the block store, the log or the catalog has stalled. Never returns.
     pub(crate) async fn watch(self, exchange: watch::Receiver<ExchangeStatus>) {
         let mut applied = self.driver.applied_index();
         let mut stalled_checks = 0_u32;
@@ -36,8 +36,8 @@ impl DiskStallDetector {
             let has_work = status.persists_inflight > 0 || applied < status.commit_index();
             let is_stalled = exchange.borrow().store == StoreStatus::Stalled || (has_work && applied == before);
             stalled_checks = if is_stalled { stalled_checks.saturating_add(1) } else { 0 };
-            // A stalled leader transfers leadership if it can. If there is no other leader, no member is known to be in
-            // better shape.
+            // Refuse reads only if another member is the leader; otherwise no member is known to be in better shape. A
+            // stalled leader transfers leadership if it can.
             let has_other_leader = status.role().leader.is_some_and(|leader| leader != status.node());
             let refuses = stalled_checks >= STALLED_CHECKS_MIN && has_other_leader;
             match (self.refuses_reads.swap(refuses, Ordering::Relaxed), refuses) {
@@ -68,8 +68,8 @@ impl DiskStallDetector {
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The number of checks, three seconds in total, after which a disk counts as stalled. Most HTTP clients don't fail
-/// over, so for a shorter stall they are better off waiting.
+/// The number of consecutive checks without progress, three seconds in total, after which a disk is considered stalled.
+/// Most HTTP clients don't fail over, so for a shorter stall they are better off waiting.
 const STALLED_CHECKS_MIN: u32 = 12;
 
 /// The minimum wait even on a stalled disk, since reads often still work while writes hang. Also keeps a caller that

@@ -12,7 +12,7 @@ use crate::read::reader::BlockReader;
 use crate::waiters::RepairOutcome;
 
 impl BlockReader {
-    /// The intact local copy, if any.
+    /// Reads this node's copy of a block; `None` if the copy is missing or damaged.
     pub(crate) fn copy(
         &self,
         multihash: Multihash,
@@ -36,8 +36,8 @@ impl BlockReader {
         })
     }
 
-    /// The intact local copies, read with one call to the store, which can then hash them together. For any other
-    /// block, [`copy`](Self::copy) finds the cause.
+    /// Reads the intact local copies of several blocks with one call to the store, which can then hash them together.
+    /// Other blocks are left out; read them with [`copy`](Self::copy) to learn why.
     pub(crate) async fn copies(&self, names: Vec<Multihash>, deadline: Instant) -> Vec<Block> {
         let mut copies = Vec::new();
         let mut stored = Vec::new();
@@ -59,7 +59,7 @@ impl BlockReader {
         copies
     }
 
-    /// Whether the copy can be read and has the right checksum; never, if the store keeps no checksums.
+    /// Whether the local copy can be read and has the right checksum. Always false if the store keeps no checksums.
     pub(crate) async fn reads_copy(&self, multihash: Multihash) -> bool {
         let Some(store) = self.blocks.vouched() else { return false };
         matches!(store.is_intact(multihash).await, Ok(true))
@@ -82,8 +82,8 @@ impl BlockReader {
         })
     }
 
-    /// The copy here, if the store keeps checksums and the copy's checksum is right. Otherwise [`copy`](Self::copy)
-    /// finds the cause.
+    /// Reads the local copy, verifying its checksum instead of its hash. Returns `None` if the store keeps no checksums
+    /// or the read fails; use [`copy`](Self::copy) then to learn why.
     pub(crate) fn vouched_copy(&self, multihash: Multihash, deadline: Instant) -> BoxFuture<'_, Option<VouchedBlock>> {
         Box::pin(async move {
             if let Some(block) = self.inline.get_vouched(&multihash) {
@@ -117,7 +117,7 @@ impl BlockReader {
         })
     }
 
-    /// Begins a repair with `question`, and waits for its end.
+    /// Starts a repair by sending `question` to the data plane, and waits for its result.
     pub(super) async fn await_repair(
         &self,
         multihash: Multihash,

@@ -1,7 +1,7 @@
-//! Reads: presence from the catalog, bytes from the block store.
+//! Block reads: the catalog says whether a block exists, and the block store supplies its bytes.
 //!
-//! The catalog is as up to date as the caller asked. A copy that is damaged or hasn't arrived yet is repaired from a
-//! peer.
+//! The catalog is read at the consistency level that the caller asked for. A copy that is damaged or hasn't arrived yet
+//! is repaired from a peer.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -42,8 +42,8 @@ use crate::tiering::cache::BucketReadCache;
 use crate::waiters::PayloadWaiters;
 use crate::write::verifier::HashVerifier;
 
-/// Blocks to be renewed, and the caller that waits. The response is the log index of the renewal, or `None` after a
-/// failure.
+/// A request to renew blocks, which protects them from GC as if they had just been put. The requester gets the log
+/// index of the renewal, or `None` after a failure.
 #[derive(Debug)]
 pub(crate) struct BlockRenewalRequest {
     pub(crate) names: Vec<Multihash>,
@@ -93,7 +93,7 @@ impl BlockReader {
         Ok(self.response(position, value.and_then(|found| found.block)))
     }
 
-    /// The row of a block. See [`Node::stat`](crate::Node::stat).
+    /// Looks up a block's catalog record. See [`Node::stat`](crate::Node::stat).
     pub(crate) async fn stat(
         &self,
         multihash: Multihash,
@@ -105,7 +105,8 @@ impl BlockReader {
         Ok(self.response(position, value.map(|found| found.row)))
     }
 
-    /// Rows of many blocks as of one moment. See [`Node::stat_many`](crate::Node::stat_many).
+    /// Looks up the catalog records of many blocks at a single log position. See
+    /// [`Node::stat_many`](crate::Node::stat_many).
     pub(crate) async fn stat_many(
         &self,
         multihashes: &[Multihash],
@@ -118,7 +119,7 @@ impl BlockReader {
         Ok(self.response(seen.position, seen.value))
     }
 
-    /// The rows of several blocks, all as of one moment.
+    /// Reads the catalog records of several blocks from this replica, all at the same log position.
     pub(crate) async fn rows_of(
         &self,
         multihashes: &[Multihash],
@@ -131,10 +132,11 @@ impl BlockReader {
         self.scan(deadline, move |rows| rows.visible_many(&multihashes)).await
     }
 
-    /// Protects the found blocks for all open imports, before they are reported to a client as present.
+    /// Makes sure that all open imports protect the found blocks from GC, before the blocks are reported to a client as
+    /// present.
     ///
     /// Usually there is nothing to do, and the call reads no table. Otherwise the blocks are renewed through the log,
-    /// and looked up again. A `Local` read promises nothing.
+    /// and looked up again. A `Local` read gets no such protection.
     pub(crate) async fn protected(
         &self,
         multihashes: &[Multihash],
@@ -171,7 +173,8 @@ impl BlockReader {
         Ok(seen)
     }
 
-    /// Renews the found blocks whose rows are `is_old`, unless a pin covers them, and looks them up again.
+    /// Renews through the log each unpinned block in `seen` for which `is_old` is true, so that GC spares it, and then
+    /// looks all blocks up again.
     async fn renewed(
         &self,
         multihashes: &[Multihash],
@@ -220,7 +223,7 @@ impl BlockReader {
         Ok(ValueAtLogPosition { position, value: row.map(|row| FoundBlock { row, ..found }) })
     }
 
-    /// A page of the listing. See [`Node::list`](crate::Node::list).
+    /// Lists one page of blocks. See [`Node::list`](crate::Node::list).
     pub(crate) async fn list(
         &self,
         after: Option<Multihash>,
@@ -247,7 +250,8 @@ impl BlockReader {
             loop {
                 let reached = self.scan(deadline, move |rows| rows.reach_blocks(root, missing_max)).await?;
                 let ValueAtLogPosition { position, value: (completeness, found) } = reached;
-                // An open import relies on every block that isn't reported as missing.
+                // An open import relies on every block that isn't reported as missing, so the found blocks are
+                // protected from GC below. Skip that if no protection is needed.
                 if found.is_empty() || !self.rows.protects_imports() || consistency == Consistency::Local {
                     return Ok(self.response(position, completeness));
                 }
@@ -260,7 +264,8 @@ impl BlockReader {
         })
     }
 
-    /// A page of blocks without a pin, as of now; the log decides whether they may be collected.
+    /// Lists a page of unpinned blocks as candidates for GC. Whether each may be deleted is decided when the GC command
+    /// is applied.
     pub(crate) async fn collectable(
         &self,
         after: Option<Multihash>,
@@ -284,7 +289,8 @@ impl BlockReader {
         Ok(self.response(position, value))
     }
 
-    /// Reads many records of this replica on another thread, since the runtime's thread may send the heartbeats.
+    /// Runs a large read of this replica's catalog on the blocking pool, so that it doesn't delay heartbeats on the
+    /// runtime's thread.
     pub(crate) async fn read_aside<V: Send + 'static>(
         &self,
         read: impl FnOnce(&CatalogReader<Arc<dyn Table>>) -> Result<V, ReadRowError> + Send + 'static,
@@ -312,7 +318,7 @@ impl BlockReader {
         Ok(self.scan(deadline, move |rows| rows.lacking_next(&pin)).await?.value)
     }
 
-    /// How many blocks are visible. See [`Node::count`](crate::Node::count).
+    /// Counts the blocks in the catalog. See [`Node::count`](crate::Node::count).
     pub(crate) async fn count(&self, consistency: Consistency) -> Result<ReadResponse<BlockCount>, ReadError> {
         let deadline = self.deadline();
         self.come_up_to(consistency, deadline).await?;
@@ -320,8 +326,8 @@ impl BlockReader {
         Ok(self.response(state.position, BlockCount { blocks: state.blocks, bytes: state.bytes }))
     }
 
-    /// The position at which the block is visible, confirmed through the leader; `None` at once if this replica finds
-    /// no block.
+    /// Confirms with a read index that the block is present, and returns the log position of that lookup. Returns
+    /// `None` without asking the leader if this replica doesn't have the block.
     pub(crate) async fn confirmed_present(&self, multihash: Multihash) -> Result<Option<Position>, ReadError> {
         if self.look(multihash)?.value.is_none() {
             return Ok(None);
@@ -337,7 +343,7 @@ impl BlockReader {
         }))
     }
 
-    /// Whether the block is visible to this replica; false if the table can't be read.
+    /// Whether this replica's catalog has the block; false if the catalog can't be read.
     pub(crate) fn sees(&self, multihash: &Multihash) -> bool {
         self.rows.seems_visible(multihash)
     }
@@ -352,7 +358,8 @@ impl BlockReader {
         multihashes.iter().map(|multihash| self.sees(multihash)).collect()
     }
 
-    /// Checks this node's copies of visible blocks, all at once. The data plane is told to overwrite a damaged copy.
+    /// Concurrently checks this node's copies of blocks that are in the catalog, and asks the data plane to repair
+    /// damaged ones.
     pub(crate) async fn check_copies(&self, names: &[Multihash]) -> Vec<LocalCopyState> {
         let locations = self.rows.locations(names).unwrap_or_else(|_| vec![None; names.len()]);
         join_all(names.iter().zip(locations).map(|(name, place)| self.check_copy(*name, place))).await
@@ -364,7 +371,8 @@ impl BlockReader {
             return LocalCopyState::Pending;
         }
         let whole = LocalCopyState::whole_at(place);
-        // Read the copy, because the caller has the bytes and may be putting the block to repair it.
+        // Verify the copy instead of only checking that it exists: the client may be putting the block again in order
+        // to repair it.
         if timeout(COPY_READ_TIMEOUT, self.reads_copy(name)).await == Ok(true) {
             return whole;
         }
@@ -372,11 +380,11 @@ impl BlockReader {
             Ok(Ok(Lookup::Present(_))) => whole,
             // Between the two lookups, the block may have moved from the log's memory into the store, or been deleted.
             Ok(Ok(Lookup::Absent | Lookup::Damaged)) if inline.holds(&name) => LocalCopyState::Pending,
-            // The copy was evicted.
+            // The copy was evicted to the bucket, so there is nothing to repair.
             Ok(Ok(Lookup::Absent)) if whole == LocalCopyState::Pending => LocalCopyState::Doubtful,
             Ok(Ok(Lookup::Absent | Lookup::Damaged)) => {
                 if let Ok(ValueAtLogPosition { value: Some(BlockRecord { length, .. }), .. }) = rows.visible(&name) {
-                    // A stopped driver refuses the put as well.
+                    // Ignore the error: if the driver has stopped, the put fails as well.
                     let _ = driver.gate(ExchangeInput::Repair { name, length }.into());
                 }
                 LocalCopyState::Doubtful
@@ -437,14 +445,15 @@ impl BlockReader {
         ReplicaView { rows: &self.rows, freshness: &self.freshness, now: self.now() }
     }
 
-    /// Brings this replica up to `consistency`, for responses about many blocks at once, some of which may be absent.
+    /// Waits until this replica is up to date enough for `consistency`. Used for reads of many blocks at once, some of
+    /// which may be absent.
     pub(crate) async fn come_up_to(&self, consistency: Consistency, deadline: Instant) -> Result<(), ReadError> {
         let Some(at_least) = consistency.must_apply() else { return Ok(()) };
         self.apply_read_index(deadline).await?;
         self.apply_through(at_least, deadline).await
     }
 
-    /// Takes a read index after the start of this call, and waits until the index is applied here.
+    /// Obtains a fresh read index from the leader, and waits until this node has applied it.
     pub(crate) fn apply_read_index(&self, deadline: Instant) -> BoxFuture<'_, Result<(), ReadError>> {
         Box::pin(async move {
             loop {
@@ -487,8 +496,8 @@ impl BlockReader {
         })
     }
 
-    /// Reads many rows on the blocking pool, since heartbeats and other urgent tasks run on the workers of the runtime.
-    /// Beyond [`SCANS_MAX`] scans at once, calls wait for a permit.
+    /// Runs a large catalog read on the blocking pool, since heartbeats and other urgent tasks run on the workers of
+    /// the runtime. Beyond [`SCANS_MAX`] scans at once, calls wait for a permit.
     async fn scan<T: Send + 'static>(
         &self,
         deadline: Instant,
@@ -514,7 +523,7 @@ impl BlockReader {
     fn spawn_scan(&self, place: OwnedSemaphorePermit, read: CatalogScan) -> TaskHandle<()> {
         let rows = self.rows.clone();
         runtime::spawn_blocking(move || {
-            // Variables are dropped in reverse order: the rows are dropped before the permit is released.
+            // Variables are dropped in reverse order, so the catalog reader is dropped before the permit is released.
             let _permit = place;
             let rows = rows;
             read(&rows);
@@ -559,10 +568,12 @@ pub(crate) const SCANS_MAX: usize = 4;
 /// The maximum number of concurrent calls of [`BlockReader::has_intact_copies`].
 pub(crate) const CHECKS_MAX: usize = 4;
 
-/// The maximum number of rows that are read on the caller's thread. So few aren't worth a thread switch.
+/// The maximum number of catalog records that are read on the caller's thread. For so few, a switch to the blocking
+/// pool isn't worth it.
 pub(crate) const LOOKED_UP_HERE_MAX: usize = 64;
 
-/// Waits before each repair of a read but the first, so that a disk that damages every copy causes no busy loop.
+/// Pauses before every repair attempt of a read except the first, so that a disk that damages every copy causes no busy
+/// loop.
 pub(crate) async fn pace_repairs(was_repaired: &mut bool, deadline: Instant) {
     if core::mem::replace(was_repaired, true) {
         sleep_until(deadline.min(Instant::now() + REPAIR_PAUSE)).await;
@@ -571,10 +582,11 @@ pub(crate) async fn pace_repairs(was_repaired: &mut bool, deadline: Instant) {
 
 const REPAIR_PAUSE: Duration = Duration::from_millis(50);
 
-/// Pause before the leader is asked again, unless role, term or leader changes.
+/// The pause before a failed read index request is retried. A change of role, term or leader ends it early.
 const READ_INDEX_PAUSE: Duration = Duration::from_millis(50);
 
-/// Fewer blocks are looked up one by one, which needs no view of the catalog.
+/// The minimum number of blocks that are looked up through one catalog snapshot. Fewer are looked up one by one, which
+/// avoids taking the snapshot.
 const LOOKED_UP_TOGETHER_MIN: usize = 8;
 
 /// How long a put waits for the check of the existing copy. If the disk is slower, the copy isn't assumed to be intact.

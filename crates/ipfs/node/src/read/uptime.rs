@@ -1,7 +1,7 @@
 //! Time since this node started, including time in which the machine slept.
 //!
-//! A freshness proof also ages while the machine sleeps. Linux's monotonic clock stops then, so the boot-time clock is
-//! read as well. On other systems only the monotonic clock is read.
+//! The last proof that this replica was up to date must also age while the machine sleeps. Linux's monotonic clock
+//! stops then, so the boot-time clock is read as well. On other systems only the monotonic clock is read.
 
 use core::time::Duration;
 
@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use crate::runtime::since_boot;
 
-/// The node's start, by both clocks.
+/// The node's start time, by the monotonic clock and by the boot-time clock.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Uptime {
     begun: Instant,
@@ -18,12 +18,12 @@ pub(crate) struct Uptime {
 }
 
 impl Uptime {
-    /// Begins now.
+    /// Starts measuring the uptime from now.
     pub(crate) fn begin() -> Self {
         Self { begun: Instant::now(), begun_since_boot: since_boot() }
     }
 
-    /// The present moment, counted from the beginning.
+    /// The time since the node started, including time in which the machine slept.
     pub(crate) fn now(&self) -> MonotonicTime {
         self.at(self.begun.elapsed(), since_boot())
     }

@@ -16,7 +16,7 @@ use crate::scrub::checkpoint::ScrubPass;
 use crate::scrub::copies::{BlockCopyChecker, CopyCheckDepth, first_batch, hash_cost};
 use crate::scrub::state::{BlockCopyHealth, ScrubState, now};
 
-/// Runs until the node stops.
+/// Runs the background scrub until the node stops.
 pub(crate) async fn scrub(copies: Arc<BlockCopyChecker>) {
     tokio::select! {
         biased;
@@ -55,7 +55,8 @@ async fn search(copies: &BlockCopyChecker) -> Result<(), ReadError> {
         let bad = copies.check(&page.rows, CopyCheckDepth::Presence).await?;
         let before = missing;
         missing += bad.len();
-        // Warns whenever the number has doubled: a lost disk has thousands of pages.
+        // Warn only when the number of missing blocks has doubled: after the loss of a disk, thousands of catalog pages
+        // have missing blocks.
         if before.checked_ilog2() < missing.checked_ilog2() {
             warn!(blocks = missing, "blocks_without_copy");
         }
@@ -68,7 +69,7 @@ async fn search(copies: &BlockCopyChecker) -> Result<(), ReadError> {
     }
 }
 
-/// Takes a step of the pass, or waits a while for a pass.
+/// Checks the next batch of the current scrub pass or, if no pass is due, waits briefly.
 async fn walk(copies: &BlockCopyChecker) -> Result<(), ReadError> {
     until(copies, ScrubState::has_searched).await;
     let mut changes = copies.reader.scrub.subscribe();
@@ -132,7 +133,7 @@ async fn repair_queued(copies: &BlockCopyChecker) {
     }
 }
 
-/// Asks for the unrepairable blocks again: a peer may have come back.
+/// Retries the repair of the unrepairable blocks, because a peer with a copy may be reachable again.
 async fn retry(copies: &BlockCopyChecker) -> Result<(), ReadError> {
     let names = unrepairable(copies).await;
     if !copies.has_sources() {
@@ -147,7 +148,7 @@ async fn retry(copies: &BlockCopyChecker) -> Result<(), ReadError> {
     Ok(())
 }
 
-/// Takes blocks off the list that were deleted or put again, without waiting for their retry.
+/// Removes blocks that were deleted or put again from the unrepairable list, without waiting for their next retry.
 async fn forget_healed(copies: &BlockCopyChecker) -> Result<(), ReadError> {
     let names = unrepairable(copies).await;
     let rows = copies.reader.rows_of(&names, copies.reader.deadline()).await?.value;
@@ -172,7 +173,7 @@ async fn unrepairable(copies: &BlockCopyChecker) -> Vec<Multihash> {
     copies.reader.scrub.borrow().kept.unrepairable.iter().copied().collect()
 }
 
-/// Sleeps for the time that `bytes` take at the policy's rate, or until the rate changes.
+/// Rate-limits the scrub: sleeps as long as reading `bytes` takes at the policy's rate, or until the rate changes.
 async fn pace(copies: &BlockCopyChecker, bytes: u64) {
     let rate = copies.reader.scrub.borrow().policy.bytes_per_second;
     let rest = Duration::from_micros(bytes.saturating_mul(1_000_000) / rate);
@@ -180,7 +181,7 @@ async fn pace(copies: &BlockCopyChecker, bytes: u64) {
 }
 
 async fn until(copies: &BlockCopyChecker, holds: impl FnMut(&ScrubState) -> bool) {
-    // `copies` owns a sender, so the channel is open.
+    // The wait can't fail: `copies` owns a sender, so the channel stays open.
     drop(copies.reader.scrub.subscribe().wait_for(holds).await);
 }
 
@@ -190,5 +191,5 @@ const RETRIES_MAX: usize = 8;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const ERROR_PAUSE: Duration = Duration::from_secs(10);
 
-/// The pause between retries, which limits the reads caused by retries that fail at once.
+/// The pause after a failed repair retry, which limits the disk reads caused by retries that fail at once.
 const RETRY_PAUSE: Duration = Duration::from_millis(250);

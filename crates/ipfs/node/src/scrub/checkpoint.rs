@@ -1,6 +1,6 @@
 //! The part of the scrub's state that outlasts a restart, and its format.
 //!
-//! The format is text: a line with the version, a line for each fact, and the CRC-32C of those lines.
+//! The format is text: a line with the version, a line for each field or listed block, and the CRC-32C of those lines.
 
 use std::collections::BTreeSet;
 
@@ -12,13 +12,14 @@ pub struct ScrubCheckpoint {
     pub(crate) pass: Option<ScrubPass>,
     /// The start and end times of the last full pass, in seconds since 1970.
     pub(crate) last: Option<(u64, u64)>,
-    /// Bad copies whose first repair hasn't ended.
+    /// Blocks with a bad copy whose first repair attempt hasn't finished.
     pub(crate) queued: BTreeSet<Multihash>,
     /// Bad copies whose repair has failed; none of them is in `queued`.
     pub(crate) unrepairable: BTreeSet<Multihash>,
-    /// Whether `unrepairable` was too full for a block, which only another pass can find again.
+    /// Whether a block was left out of `unrepairable` because the list was full. Only another pass can find that block
+    /// again.
     pub(crate) has_overflowed: bool,
-    /// The CRC-32C of the damage that the block store reported at the last start.
+    /// The CRC-32C of the block store's damage report at the last startup.
     pub(crate) reported: Option<u32>,
 }
 
@@ -26,7 +27,7 @@ pub struct ScrubCheckpoint {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ScrubPass {
     pub(crate) kind: ScrubPassKind,
-    /// In seconds since 1970; 0 before the first step.
+    /// The start time of the pass, in seconds since 1970; 0 before the first step.
     pub(crate) begun: u64,
     pub(crate) checked: u64,
     pub(crate) after: Option<Multihash>,
@@ -47,12 +48,14 @@ impl ScrubPass {
 }
 
 impl ScrubCheckpoint {
-    /// Notes that the block store may have damaged blocks: a scrub that resumes from here begins a pass at once.
+    /// Records that the block store may have damaged blocks, so that a scrub that resumes from this checkpoint begins a
+    /// pass at once.
     pub const fn note_damage(&mut self) {
         self.pass = Some(ScrubPass::new(ScrubPassKind::Urgent));
     }
 
-    /// Notes the damage that the block store reports at a start, in any wording that distinguishes different damage.
+    /// Records the damage that the block store reports at startup. `damage` may be any text, as long as different
+    /// damage gives different text.
     ///
     /// Only a report that differs from the one at the previous start [begins a pass](Self::note_damage): a gap in a
     /// segment remains after its blocks are repaired.
@@ -97,7 +100,8 @@ impl ScrubCheckpoint {
         let mut was_searching = false;
         for line in lines {
             match line.splitn(4, ' ').collect::<Vec<_>>()[..] {
-                // Releases up to 0.4.0 saved the search for missing blocks as a pass, which a full pass followed.
+                // Releases up to 0.4.0 saved the search for missing blocks as a `presence` pass, and ran a full pass
+                // after it. Schedule that full pass.
                 ["pass", "presence", _, _] => {
                     read.note_damage();
                     was_searching = true;

@@ -1,4 +1,4 @@
-//! A scrub pass on request, step by step.
+//! A manually requested scrub pass, which the caller runs step by step.
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;
@@ -12,7 +12,7 @@ use crate::read::read_error::ReadError;
 use crate::scrub::copies::{CopyCheckDepth, first_batch, hash_cost};
 use crate::scrub::state::{BlockCopyHealth, now};
 
-/// A pass on request.
+/// A manually requested scrub pass.
 #[derive(Debug)]
 #[must_use = "a run does nothing until `step` is awaited"]
 pub struct ScrubRun {
@@ -24,7 +24,7 @@ pub struct ScrubRun {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ScrubStep {
-    /// The blocks that the step checked.
+    /// The number of blocks that the step checked.
     pub checked: u64,
     /// The number of bad copies that were repaired.
     pub repaired: u64,
@@ -33,7 +33,7 @@ pub struct ScrubStep {
 }
 
 impl ScrubRun {
-    /// The position of the run; `None` after the last step.
+    /// How far the scrub pass has progressed; `None` after the last step.
     #[must_use]
     pub const fn cursor(&self) -> Option<ScrubCursor> {
         self.cursor
@@ -100,7 +100,8 @@ impl ScrubRun {
         step.unrepairable.sort_unstable();
         let (done, rest) = page.entries.split_at(checked);
         cursor.checked = cursor.checked.saturating_add(step.checked);
-        // An incomplete pass fails in a separate step, so that this step's findings aren't lost.
+        // If some packs couldn't be checked, don't end the pass here. The next step reports the failure, so that this
+        // step's findings aren't lost.
         let may_end = rest.is_empty() && cursor.begun != INCOMPLETE;
         cursor.after = if may_end { page.next } else { done.last().map(|(name, _)| *name) };
         self.cursor = cursor.after.is_some().then_some(cursor);
@@ -111,11 +112,12 @@ impl ScrubRun {
     }
 }
 
-/// Replaces the start time in the cursor of a pass that couldn't check all packs. The wire format has no field for
-/// that.
+/// A marker that replaces the start time in the cursor of a pass that couldn't check all packs. The wire format has no
+/// separate field for that.
 const INCOMPLETE: u64 = u64::MAX;
 
-/// A step ends with the batch that reaches this cost, or this number of bad copies: a client waits for each step.
+/// A step ends with the batch that reaches `STEP_BYTES` of hashing cost or `STEP_REPAIRS` bad copies. Steps are kept
+/// short because a client waits for each one.
 const STEP_BYTES: u64 = 64 << 20;
 const STEP_REPAIRS: usize = 48;
 

@@ -1,4 +1,4 @@
-//! Checks and repairs of this node's copies, for passes in the background and on request.
+//! Checks and repairs this node's block copies, for both background and requested scrub passes.
 
 use core::error::Error;
 use core::iter::successors;
@@ -30,12 +30,12 @@ pub(crate) enum CopyCheckDepth {
     Hash,
 }
 
-/// The cost of hashing a block, in bytes.
+/// The number of bytes that hashing a block counts as: its length, but at least 16 KiB.
 pub(crate) fn hash_cost(row: &BlockRecord) -> u64 {
     u64::from(row.length).max(16 << 10)
 }
 
-/// Splits `rows` after the first batch to hash, which is empty only if `rows` is.
+/// Splits `rows` into the next batch to hash and the rest. The batch is empty only if `rows` is.
 pub(crate) fn first_batch(rows: &RecordBatch) -> (&RecordBatch, &RecordBatch) {
     let mut bytes = 0;
     let fitting = rows.iter().take_while(|(_, row)| {
@@ -53,11 +53,11 @@ impl BlockCopyChecker {
         Self { reader, packs: PackCheck::default(), repairs: Semaphore::new(REPAIRS_MAX) }
     }
 
-    /// Checks a batch, and returns the names of the bad copies.
+    /// Checks the local copies of a batch of blocks, and returns the multihashes of the bad ones.
     pub(crate) async fn check(&self, batch: &RecordBatch, depth: CopyCheckDepth) -> Result<Vec<Multihash>, ReadError> {
         let state = &self.reader.scrub;
         let passed = match self.probe(batch.iter().map(|(name, _)| *name).collect(), depth).await {
-            // One unreadable copy fails the whole batch.
+            // One unreadable copy fails the read of the whole batch, so check each copy individually below.
             Err(ReadError::Storage { .. }) if depth == CopyCheckDepth::Hash => vec![false; batch.len()],
             passed => passed?,
         };
@@ -73,7 +73,7 @@ impl BlockCopyChecker {
         Ok(bad)
     }
 
-    /// Asks the bucket and the peers for a copy that was found bad, and notes the result.
+    /// Repairs a bad copy from the bucket or the peers, and records the result in the scrub's state.
     pub(crate) async fn repair(&self, name: Multihash) -> Result<BlockCopyHealth, ReadError> {
         let verdict = self.fetch(name).await;
         if !matches!(verdict, Err(ReadError::Stopping)) {
@@ -103,7 +103,7 @@ impl BlockCopyChecker {
         }
     }
 
-    /// Whether a later repair may succeed.
+    /// Whether there is a peer or a bucket from which a copy could be repaired.
     pub(crate) fn has_sources(&self) -> bool {
         self.has_peers() || self.reader.rows.tier().is_ok_and(|tier| tier.value.is_some_and(|tier| tier.is_in_use()))
     }
@@ -112,7 +112,8 @@ impl BlockCopyChecker {
         self.reader.driver.memberships().borrow().membership.members().count() > 1
     }
 
-    /// Checks one copy, which may be deleted meanwhile, or be on its way from the log into the store.
+    /// Checks one local copy. Allows for the block being deleted, or moved from the log into the store, during the
+    /// check.
     pub(crate) async fn check_copy(&self, name: Multihash) -> Result<BlockCopyHealth, ReadError> {
         let inline = &self.reader.inline;
         let is_whole = inline.holds(&name) || self.is_whole(name).await? || inline.holds(&name);
@@ -154,13 +155,14 @@ impl BlockCopyChecker {
         Ok(false)
     }
 
-    /// Whether each copy passes.
+    /// Checks the local copy of each block to the given depth, and returns whether it passed.
     pub(crate) async fn probe(&self, names: Vec<Multihash>, depth: CopyCheckDepth) -> Result<Vec<bool>, ReadError> {
         self.read(names, depth).await?.map_err(|error| storage(&error))
     }
 
-    /// The store's result, if it arrives in time. A disk-backed store reads and hashes on its own threads. A block in
-    /// an intact pack needs no copy.
+    /// Asks the block store whether each copy passes the check. The inner error is the store's, and the outer one is a
+    /// timeout or a shutdown. A disk-backed store reads and hashes on its own threads. A block in an intact pack passes
+    /// without a local copy.
     async fn read(
         &self,
         names: Vec<Multihash>,
@@ -168,7 +170,7 @@ impl BlockCopyChecker {
     ) -> Result<Result<Vec<bool>, StoreError>, ReadError> {
         let blocks = &self.reader.blocks;
         let read = async move {
-            // `None` for an absent copy.
+            // Whether a copy is intact; `None` if it is absent.
             let is_whole = |copy: &Lookup| (*copy != Lookup::Absent).then_some(*copy != Lookup::Damaged);
             let copies: Vec<_> = match depth {
                 CopyCheckDepth::Presence => {
@@ -198,11 +200,12 @@ const REREAD_PAUSE: Duration = Duration::from_millis(20);
 /// The maximum number of other copies that are read to distinguish a failing store from a single unreadable copy.
 const CONTROLS_MAX: usize = 32;
 
-/// Less than the data plane's limit, since reads and the log need repairs as well.
+/// The maximum number of concurrent repairs by the scrub. Lower than the data plane's limit, since reads and the log
+/// need repairs as well.
 const REPAIRS_MAX: usize = 64;
 
 /// How long to wait for a repair. Longer than the data plane keeps trying.
 const REPAIR_TIMEOUT: Duration = Duration::from_secs(12);
 
-/// A batch ends with the block that reaches this cost.
+/// The target hashing cost of a scrub batch, in bytes. The block that reaches it is the last of the batch.
 const BATCH_BYTES: u64 = 512 << 10;

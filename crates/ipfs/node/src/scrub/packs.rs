@@ -1,4 +1,5 @@
-//! A scrub on request asks the bucket for each pack, and marks the missing ones. Their blocks then need copies.
+//! A requested scrub checks that each pack exists in the bucket, and marks missing packs as damaged. Their blocks then
+//! need local copies.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +18,7 @@ use crate::write::writer::CommandWriter;
 
 #[derive(Debug, Default)]
 pub(crate) struct PackCheck {
-    /// The packs that were asked for since the latest pass began.
+    /// The packs that have been checked since the latest pass began.
     asked: Mutex<BTreeSet<CommandPosition>>,
     failure: Mutex<Option<ReadError>>,
 }
@@ -27,7 +28,8 @@ impl PackCheck {
         self.asked.lock().clear();
     }
 
-    /// Checks the packs of the blocks. Returns false after a [failure](Self::failure) of the bucket.
+    /// Checks that the packs that contain the given blocks exist in the bucket. Returns false after a
+    /// [failure](Self::failure) of the bucket.
     pub(crate) async fn check(
         &self,
         reader: &BlockReader,
@@ -80,7 +82,8 @@ async fn mark_if_missing(reader: &BlockReader, writer: &CommandWriter, pack: Pac
     if reader.bucket.prefix(&tier).await?.has(&pack).await? {
         return Ok(());
     }
-    // The blocks may have moved to another pack, so their old pack may have been deleted legitimately.
+    // Catch up with the log before marking the pack as damaged: its blocks may have moved to another pack, and it may
+    // have been deleted legitimately.
     reader.catch_up().await?;
     if reader.rows.pack(pack.id)?.value.is_some_and(|now| now.live.blocks > 0 && !now.is_damaged) {
         warn!(key = format!("{}/{}", reader.bucket.prefix_name(&tier), pack_key(&pack)), "pack_missing");
@@ -91,6 +94,6 @@ async fn mark_if_missing(reader: &BlockReader, writer: &CommandWriter, pack: Pac
 
 const REQUESTS_MAX: usize = 32;
 
-/// The maximum number of packs that are remembered as checked. Further packs are checked again in every step that meets
-/// them.
+/// The maximum number of packs that are remembered as checked. Further packs are checked again in every step that
+/// includes one of their blocks.
 const REMEMBERED_MAX: usize = 4 << 20;

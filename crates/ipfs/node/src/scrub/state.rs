@@ -20,9 +20,9 @@ use crate::scrub::file_check::DeletedFileCheck;
 pub struct ScrubPolicy {
     /// The time from the start of one pass to the start of the next, in whole seconds; 14 days by default.
     ///
-    /// With `None`, only known damage begins a pass.
+    /// With `None`, a pass runs only when damage is known.
     pub period: Option<Duration>,
-    /// The maximum average read rate of a pass; 8 MiB by default. Each block counts as at least 16 KiB.
+    /// The maximum average read rate of a pass; 8 MiB per second by default. Each block counts as at least 16 KiB.
     pub bytes_per_second: NonZeroU64,
 }
 
@@ -41,7 +41,7 @@ pub struct ScrubStatus {
     pub policy: ScrubPolicy,
     /// The number of blocks that the background pass has covered so far; `None` between passes.
     pub progress: Option<u64>,
-    /// The end of the last full pass.
+    /// The time at which the last full pass ended.
     pub last_pass: Option<SystemTime>,
     /// Copies checked since the start of the node.
     pub checked: u64,
@@ -70,12 +70,13 @@ pub(crate) struct ScrubState {
     is_searching: bool,
     /// The last block that the running search has looked up.
     search_after: Option<Multihash>,
-    /// Whether the blocks that the log named at the start are still being checked or repaired.
+    /// Whether the blocks that the Raft log referenced at startup are still being checked or repaired.
     pub(crate) is_repairing_log: bool,
-    /// The blocks named by the log that still have no copy; `None` until all are checked, and while they are too many
-    /// to list.
+    /// The blocks referenced by the Raft log that still have no local copy; `None` until all are checked, and while
+    /// they are too many to list.
     pub(crate) log_lacks: Option<Vec<Multihash>>,
-    /// The unrepairable blocks that this process has found beyond the list; `None` if they exceed [`COMPARED_MAX`].
+    /// The unrepairable blocks found since startup that didn't fit in the checkpoint's list; `None` if the total
+    /// exceeds [`COMPARED_MAX`].
     unlisted: Option<BTreeSet<Multihash>>,
     pub(crate) files: Option<Arc<dyn DeletedFileCheck>>,
     pub(crate) checked: u64,
@@ -85,7 +86,7 @@ pub(crate) struct ScrubState {
     repair_warnings: WarningLimit,
 }
 
-/// Limits the warnings about single blocks: a lost segment has thousands.
+/// Rate-limits the warnings about individual blocks, because a lost segment contains thousands of blocks.
 #[derive(Debug, Default)]
 pub(crate) struct WarningLimit {
     minute: u64,
@@ -103,7 +104,8 @@ impl WarningLimit {
 }
 
 impl ScrubState {
-    /// The state at a start. The store may have lost any block while the node was down.
+    /// Creates the state at startup. A search for missing blocks is due, because the store may have lost any block
+    /// while the node was down.
     pub(crate) fn new() -> Self {
         let policy = ScrubPolicy { period: None, ..ScrubPolicy::default() };
         Self {
@@ -164,7 +166,8 @@ impl ScrubState {
         let (kept, Some(unlisted)) = (&self.kept, &self.unlisted) else { return true };
         let is_known = |name: &Multihash| kept.unrepairable.contains(name) || unlisted.contains(name);
         let are_known = |names: &Vec<Multihash>| names.iter().all(is_known);
-        // After a restart, the search finds the missing copies again, but only a pass finds the damaged ones.
+        // If the list overflowed before a restart, the blocks that didn't fit are unknown: the search finds missing
+        // copies again, but only a full pass finds damaged ones.
         (kept.has_overflowed && unlisted.is_empty())
             || !self.has_searched()
             || !kept.queued.is_empty()
@@ -172,7 +175,8 @@ impl ScrubState {
             || self.files.as_ref().is_some_and(|files| files.lacks_files())
     }
 
-    /// Members of different releases compare this number, so its definition is part of the wire format.
+    /// A digest of the set of unrepairable blocks. Members of different releases compare it, so its definition is part
+    /// of the wire format.
     fn list_digest(&self) -> u64 {
         let mut names: Vec<&[u8]> = self.unrepairable().map(Multihash::as_bytes).collect();
         names.sort_unstable();
@@ -186,7 +190,8 @@ impl ScrubState {
         !self.is_search_due && !self.is_searching
     }
 
-    /// Begins the search that is due, or continues the one that an error has interrupted. Returns its position.
+    /// Begins the search for missing blocks if one is due, or resumes the one that an error has interrupted. Returns
+    /// the block after which the search continues.
     pub(crate) const fn begin_search(&mut self) -> Option<Multihash> {
         if self.is_search_due {
             self.is_search_due = false;
@@ -196,13 +201,14 @@ impl ScrubState {
         self.search_after
     }
 
-    /// Moves the search to `next`, or ends it.
+    /// Advances the search for missing blocks to `next`, or ends it if `next` is `None`.
     pub(crate) const fn advance_search(&mut self, next: Option<Multihash>) {
         self.is_searching = next.is_some();
         self.search_after = next;
     }
 
-    /// Adds the state of an earlier process. A pass for damage at this start takes precedence.
+    /// Merges in the checkpoint saved before a restart. An urgent pass for damage found at this startup takes
+    /// precedence over the saved pass.
     pub(crate) fn resume(&mut self, earlier: ScrubCheckpoint) {
         let kept = &mut self.kept;
         kept.pass = kept.pass.filter(|pass| pass.kind != ScrubPassKind::Periodic).or(earlier.pass);
@@ -217,15 +223,16 @@ impl ScrubState {
         kept.queued.retain(|name| !kept.unrepairable.contains(name));
     }
 
-    /// The pass to work on, which begins here if one is due.
+    /// Returns the scrub pass to work on, starting a new one if it is due.
     pub(crate) fn pass(&mut self, now: u64) -> Option<ScrubPass> {
         let kept = &mut self.kept;
         let period = self.policy.period;
         let is_urgent = |pass: &ScrubPass| pass.kind != ScrubPassKind::Periodic;
-        // A last pass in the future means that the clock was wrong.
+        // If the last pass began in the future, the clock was wrong, so treat a new pass as due.
         let age = kept.last.and_then(|(begun, _)| now.checked_sub(begun)).unwrap_or(u64::MAX);
-        // If a full list has space again, repairs may be working again. An urgent pass may take days, so it postpones
-        // the search only until the list is empty.
+        // Once the overflowed unrepairable list has space again, repairs may be working, so search again for the blocks
+        // that didn't fit. During an urgent pass, wait until the list is empty, but not for the end of the pass, which
+        // may take days.
         let listed_max = if kept.pass.as_ref().is_some_and(is_urgent) { 0 } else { LISTED_MAX - 1 };
         if kept.has_overflowed && kept.unrepairable.len() <= listed_max {
             kept.has_overflowed = false;
@@ -262,14 +269,16 @@ impl ScrubState {
         self.kept.queued.len() < LISTED_MAX
     }
 
-    /// Queues a bad copy for repair, unless the copy is known. Callers check the [capacity](Self::has_capacity) first.
+    /// Queues a bad copy for repair, unless it is already queued or listed as unrepairable. Callers check the
+    /// [capacity](Self::has_capacity) first.
     pub(crate) fn found(&mut self, name: Multihash) {
         if !self.kept.unrepairable.contains(&name) && self.kept.queued.insert(name) {
             self.damaged += 1;
         }
     }
 
-    /// As [`found`](Self::found), for a caller that can't wait, and repairs the copy itself.
+    /// As [`found`](Self::found), but does nothing if the queue is full. For a caller that can't wait, and repairs the
+    /// copy itself.
     pub(crate) fn record_if_capacity(&mut self, name: Multihash) {
         if self.has_capacity() {
             self.found(name);
@@ -284,7 +293,7 @@ impl ScrubState {
         self.record_if_capacity(multihash);
     }
 
-    /// Notes the state of a copy after a repair.
+    /// Updates the repair queue, the unrepairable list and the counters with the result of a repair.
     pub(crate) fn settle(&mut self, name: Multihash, verdict: BlockCopyHealth) {
         let kept = &mut self.kept;
         if let Some(unlisted) = self.unlisted.as_mut().filter(|_| verdict != BlockCopyHealth::Bad) {
@@ -313,12 +322,12 @@ impl ScrubState {
     }
 }
 
-/// Seconds since 1970.
+/// The current time, in seconds since 1970.
 pub(crate) fn now() -> u64 {
     runtime::wall_clock().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_secs())
 }
 
-/// The maximum number of unrepairable blocks that are listed, and the length of the queue at which a pass waits.
+/// The maximum length of the unrepairable list, and also of the repair queue: a pass waits while the queue is full.
 pub(crate) const LISTED_MAX: usize = 1_024;
 
 /// The maximum number of unrepairable blocks whose digest is reported. A snapshot with more lost blocks isn't installed

@@ -15,7 +15,7 @@ use crate::swarm::traits::Swarm;
 
 #[derive(Debug, Default)]
 pub(crate) struct SwarmAttachment {
-    /// Weak, since the swarm holds the node.
+    /// The attached swarm and its settings. The reference is weak to avoid a cycle, since the swarm holds the node.
     pub(crate) swarm: Mutex<Option<(Weak<dyn Swarm>, SwarmConfig)>>,
     /// Fetches that were just requested on this node. Those that don't get a slot are found later by a scan of the
     /// fetch records.

@@ -22,7 +22,7 @@ pub struct SwarmConfig {
     pub share: SharingPolicy,
     /// Whether shared pins are announced in the DHT.
     pub announce: bool,
-    /// How many blocks below roots are announced in a round of 22 hours.
+    /// The maximum number of non-root blocks that are announced in the DHT in each 22-hour cycle.
     pub announce_blocks: usize,
     /// The addresses to listen at.
     pub listen: Vec<String>,
@@ -30,7 +30,7 @@ pub struct SwarmConfig {
     pub addresses: Vec<String>,
     /// Peers that stay connected, and that every fetch asks.
     pub peers: Vec<String>,
-    /// The first peers of the DHT. Without any, the node uses no DHT.
+    /// The DHT's bootstrap peers. If there are none, the node doesn't use the DHT.
     pub bootstrap: Vec<String>,
     /// The protocol of the DHT: `public`, `lan`, or a protocol id.
     pub dht: String,
@@ -38,7 +38,7 @@ pub struct SwarmConfig {
     pub allow: Vec<String>,
     /// The URLs of trustless gateways that fetches ask.
     pub gateways: Vec<String>,
-    /// The URLs of servers of `/routing/v1`.
+    /// The URLs of delegated routing servers (`/routing/v1`).
     pub routers: Vec<String>,
     /// Whether fetches ask all connected peers, who thereby learn the CIDs.
     pub ask_connected: bool,
@@ -56,7 +56,7 @@ pub struct SwarmConfig {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum SharingPolicy {
-    /// None.
+    /// No blocks are served.
     #[default]
     Off,
     /// The blocks under pins whose name begins with [`SHARED_PREFIX`].
@@ -68,7 +68,7 @@ pub enum SharingPolicy {
 }
 
 impl SwarmConfig {
-    /// A swarm that has everything turned off.
+    /// Creates settings with every feature turned off.
     #[must_use]
     pub fn new(dir: impl Into<PathBuf>) -> Self {
         Self {

@@ -1,6 +1,7 @@
-//! The DAG traversal of a fetch: gets the pin's missing blocks, and follows their links at once, ahead of the pin.
+//! The DAG traversal of a fetch: downloads the pin's missing blocks, and follows their links at once, without waiting
+//! for the pin to advance.
 //!
-//! The traversal may drop links, since a later step of the pin reports the missing blocks again.
+//! The traversal may forget links, since a later pinning step reports the missing blocks again.
 
 use core::time::Duration;
 use std::collections::HashSet;
@@ -26,7 +27,8 @@ impl RunningFetch<'_> {
         loop {
             let worked = match self.advance().await {
                 Ok(missing) if missing.is_empty() => continue,
-                // Fetch in the pin's order, because the pin's state shows only the first missing blocks.
+                // Reverse the list, which is used as a stack, to fetch in the pin's order: the pin's state shows only
+                // the first missing blocks.
                 Ok(missing) => self.descend(missing.into_iter().rev().collect()).await,
                 Err(end) => Err(end),
             };
@@ -36,7 +38,8 @@ impl RunningFetch<'_> {
         }
     }
 
-    /// Fetches blocks and the absent blocks below them, depth first. Blocks that arrive during a write share the next one.
+    /// Fetches the blocks in `frontier` and their absent descendants, depth first. Blocks that arrive during a write
+    /// are stored together by the next write.
     async fn descend(&self, mut frontier: Vec<DagNodeId>) -> Result<(), FetchOutcome> {
         let mut getting = FuturesUnordered::new();
         let mut arrived = Vec::new();
@@ -48,7 +51,8 @@ impl RunningFetch<'_> {
         let mut next_look = Instant::now() + MISSING_POLL_PERIOD;
         let mut has_news = false;
         loop {
-            // Blocks that no peer has don't count against the window, so they don't hold up the others.
+            // Blocks that no peer has don't count towards the limit on blocks in flight, so they don't hold up the
+            // others.
             while under_way.len() < (WINDOW_BYTES / length.max(1)).clamp(1, WINDOW_MAX) + lacking
                 && let Some(dag_node) = frontier.pop()
             {
@@ -75,9 +79,9 @@ impl RunningFetch<'_> {
                         under_way.remove(&dag_node);
                         continue;
                     };
-                    // The next blocks are probably as long as the longest of the last blocks.
+                    // Estimate the size of the next blocks as the largest recent size, decaying by an eighth per block.
                     length = fetched.block.bytes().len().max(length - length / 8);
-                    // The pin itself reports links that can't be read.
+                    // Ignore a block whose links can't be decoded: advancing the pin reports that error.
                     let has_links = self.extent == PinExtent::Recursive && !dag_node.is_raw();
                     let links = has_links.then(|| links_of(dag_node, fetched.block.bytes()).ok()).flatten();
                     let capacity = FRONTIER_MAX.saturating_sub(frontier.len());
@@ -87,7 +91,8 @@ impl RunningFetch<'_> {
                 () = sleep_until(next_look), if !getting.is_empty() => {
                     lacking = self.source.lacking().min(LACKING_MAX);
                     next_look = Instant::now() + MISSING_POLL_PERIOD;
-                    // Only the pin knows the links that were forgotten, or are below blocks that were present.
+                    // Only unavailable blocks are left, so ask the pin for more work. Only the pin knows about links
+                    // that the traversal forgot, or that are below blocks that were already present.
                     if under_way.len() <= lacking && frontier.is_empty() && linking.is_empty() {
                         // The fetch's watchdog and the leader also advance the pin, and may have found more missing
                         // blocks.
@@ -100,7 +105,8 @@ impl RunningFetch<'_> {
         }
     }
 
-    /// Fetches a block; `None` if the block is in the cluster by other means.
+    /// Fetches a block from the IPFS network. Returns `None` if the cluster already has the block, or somebody uploads
+    /// it meanwhile.
     async fn get(&self, dag_node: DagNodeId) -> Result<Option<FetchedBlock>, FetchOutcome> {
         let cid = Cid::v1(dag_node.codec, dag_node.multihash);
         let is_present =
@@ -146,14 +152,15 @@ impl RunningFetch<'_> {
         Ok(arrived.into_iter().map(|arrival| (arrival.dag_node, arrival.links)).collect())
     }
 
-    /// Saves the pin a second read and hash of each block.
+    /// Records the links of newly stored blocks in the catalog, so that pinning doesn't have to read and hash each
+    /// block again.
     async fn record_links(&self, stored: Vec<(DagNodeId, Option<DagLinks>)>) {
         let linking = stored.into_iter().filter_map(|(dag_node, links)| Some(self.node.link(dag_node, links?)));
         let _pin_records_the_rest = join_all(linking).await;
     }
 
     async fn put(&self, mut unpaid: Vec<Block>) -> Result<(), FetchOutcome> {
-        // A put with an unknown outcome stays charged.
+        // Blocks to retry without charging the quota again: a put with an unknown outcome stays charged.
         let mut paid = Vec::new();
         while !(unpaid.is_empty() && paid.is_empty()) {
             let is_paid = unpaid.is_empty();
@@ -206,7 +213,7 @@ const LACKING_MAX: usize = 1_024;
 
 const MISSING_POLL_PERIOD: Duration = Duration::from_millis(250);
 
-/// The batches of a fetch that are written at once.
+/// The maximum number of block batches that one fetch writes concurrently.
 const WRITES_MAX: usize = 3;
 
 /// The expected length of a block before any has arrived.

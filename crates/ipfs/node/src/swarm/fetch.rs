@@ -30,7 +30,7 @@ pub(super) struct RunningFetch<'a> {
     pub(super) config: &'a SwarmConfig,
     pub(super) pin: PinId,
     pub(super) root: Cid,
-    /// The record as last seen.
+    /// The fetch's job record, as last read from the catalog.
     pub(super) job: Mutex<UnfinishedFetch>,
     pub(super) extent: PinExtent,
     pub(super) source: Box<dyn BlockSource>,
@@ -56,7 +56,7 @@ pub(super) struct FetchProgress {
     is_stuck: bool,
     /// Whether blocks were stored since the watchdog last advanced the pin.
     pub(super) has_stored: bool,
-    /// The missing blocks at the last check.
+    /// The blocks that the pin was missing when it was last checked.
     pub(super) missing: Vec<DagNodeId>,
 }
 
@@ -91,7 +91,8 @@ impl<'a> RunningFetch<'a> {
         });
         let job = Mutex::new(job.clone());
         let fetch = Self { node, config, pin, root: found.cid, job, extent: found.extent, source, account, progress };
-        // Check the root too: the traversal checks only absent blocks, but each search would ask the DHT for the root.
+        // Check the root against the denylist here. The traversal checks only absent blocks, but each provider search
+        // would ask the DHT for the root, even if it is present.
         if !found.is_complete {
             fetch.check_allowed(&fetch.root)?;
         }
@@ -140,7 +141,7 @@ impl<'a> RunningFetch<'a> {
         progress.obstacle = None;
     }
 
-    /// Notes a failure of the cluster, and waits a moment.
+    /// Records a failed cluster read or write as the reason for a stall, and pauses briefly before the retry.
     pub(super) async fn note_cluster_failure(&self, error: &(dyn Error + Send + Sync + 'static)) {
         self.progress.lock().obstacle = Some((Instant::now(), SwarmErrorKind::Failed.from_error(error).message));
         sleep(WORK_SLICE).await;
@@ -165,7 +166,7 @@ impl From<ReadError> for FetchOutcome {
     }
 }
 
-/// The CID version in which the front ends show a missing block.
+/// Converts a CID to the version in which the front ends show a missing block.
 pub(super) fn usual(cid: &Cid) -> Cid {
     DagNodeId::of(cid).map_or_else(|| cid.clone(), |dag_node| PinRoot::any(dag_node).cid())
 }

@@ -1,5 +1,5 @@
-//! Ends the fetches that no member runs, and removes old notes. Every leader does so, also one without a swarm: fetching may
-//! have been turned off, or a backup restored.
+//! Fails the fetches that no member is running, and removes obsolete fetch notes. Every leader does this, even one
+//! without a swarm: fetching may have been turned off, or a backup restored.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -11,7 +11,7 @@ use crate::node::Node;
 use crate::swarm::fetch_records::{FetchNotes, JOBS, NOTES, PAGE, pin_of};
 use crate::swarm::stalled_fetches::StalledFetchDetector;
 
-/// The leader's cursors in the fetch records.
+/// The leader's progress in scanning the fetch records for abandoned jobs and obsolete notes.
 pub(crate) struct FetchCleaner {
     stall_detector: StalledFetchDetector,
     after: Option<Label>,
@@ -22,7 +22,7 @@ impl FetchCleaner {
         Self { stall_detector: StalledFetchDetector::of(SILENCE), after: None }
     }
 
-    /// Checks a page of jobs and a page of notes. Returns whether any records may be left.
+    /// Cleans up one page of fetch jobs and one page of fetch notes. Returns whether any such records may be left.
     pub(crate) async fn clean_up(&mut self, node: &Node) -> bool {
         for (pin, job) in self.stall_detector.look(node).await {
             job.fail(
@@ -49,7 +49,8 @@ async fn sweep_notes(node: &Node, after: &mut Option<Label>) {
     let Ok(page) = node.references(NOTES.to_owned(), after.take(), PAGE, Consistency::Local).await else { return };
     *after = page.value.next;
     for pin in page.value.references.iter().filter_map(|(name, _)| pin_of(name, NOTES)).collect::<BTreeSet<_>>() {
-        // A pin is older than its notes, and never becomes incomplete again.
+        // A local read is safe even on a lagging replica: a pin is created before its notes, and never becomes
+        // incomplete again.
         let found = node.pin_set().get(pin, Consistency::Local).await;
         if found.is_ok_and(|found| found.is_none_or(|found| found.is_complete))
             && let Ok(notes) = FetchNotes::read(node, pin, Consistency::Local).await
@@ -59,6 +60,6 @@ async fn sweep_notes(node: &Node, after: &mut Option<Label>) {
     }
 }
 
-/// How long a job must be inactive before it is ended. Much longer than a takeover by another fetching member, and
-/// longer than a restart.
+/// How long a fetch job must be inactive before the leader fails it. Much longer than a takeover by another member or a
+/// restart takes.
 const SILENCE: Duration = Duration::from_secs(30);

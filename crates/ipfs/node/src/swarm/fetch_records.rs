@@ -23,20 +23,21 @@ use crate::pins::references::ReferenceError;
 use crate::read::read_error::ReadError;
 use crate::token::TokenUsage;
 
-/// A fetch that hasn't ended.
+/// The job record of a fetch, which exists until the fetch ends.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct UnfinishedFetch {
     /// The member that fetches.
     pub(super) node: NodeId,
-    /// The name of the token that pays, and an empty usage record that distinguishes the token from a later one with
-    /// the same name.
+    /// The name of the token whose quota is charged for the fetched blocks, and an empty usage record that
+    /// distinguishes the token from a later one with the same name.
     pub(super) payer: Option<(String, TokenUsage)>,
-    /// How often the fetch was requested again. Each repeated request changes the record, so a fetch that is about to
-    /// fail can't end the job.
+    /// How many times the fetch was requested again. Each repeated request changes the record, so that a fetch that is
+    /// about to fail can't delete the renewed job.
     pub(super) repeats: u32,
 }
 
-/// The notes of a fetch, keyed by the part of their name that follows the pin id.
+/// The notes of a fetch: its origins, the sources that it asked, and its failure. They are keyed by the part of their
+/// reference name that follows the pin id.
 #[derive(Clone, Debug)]
 pub(super) struct FetchNotes {
     pin: PinId,
@@ -51,7 +52,7 @@ pub(super) enum FetchTextNoteKind {
 }
 
 impl UnfinishedFetch {
-    /// The job of a pin. A record written by a newer release is treated as absent.
+    /// Reads the job record of a pin's fetch. A record written by a newer release is treated as absent.
     pub(super) async fn read(node: &Node, pin: PinId, consistency: Consistency) -> Result<Option<Self>, ReadError> {
         Ok(node.reference(label(format!("{JOBS}{pin}")), consistency).await?.value.as_ref().and_then(Self::of))
     }
@@ -60,8 +61,8 @@ impl UnfinishedFetch {
         reference.target.record().ok()
     }
 
-    /// The next page of jobs in this node's replica, each with the index of its last change. Wraps around after the
-    /// last page.
+    /// Reads the next page of fetch jobs from this node's replica, each with the log index of its last change. Wraps
+    /// around after the last page.
     pub(super) async fn page(node: &Node, after: &mut Option<Label>) -> Vec<(PinId, Self, LogIndex)> {
         let Ok(page) = node.references(JOBS.to_owned(), after.take(), PAGE, Consistency::Local).await else {
             return Vec::new();
@@ -85,7 +86,7 @@ impl UnfinishedFetch {
         }
     }
 
-    /// Creates, changes or ends the job of a pin, if the job is as expected.
+    /// Creates, changes or deletes the job record of a pin's fetch, by compare-and-swap against `expected`.
     pub(super) async fn change(
         node: &Node,
         pin: PinId,
@@ -130,7 +131,7 @@ impl FetchNotes {
         self.replace(node, ORIGIN, all.map(|origin| (format!("{ORIGIN}{origin}"), record(&()))).collect()).await
     }
 
-    /// Replaces a text. Long lines and further lines are cut off.
+    /// Replaces the lines of a text note. Overlong lines are truncated, and lines beyond `LINES_MAX` are dropped.
     pub(super) async fn set_lines(
         &self,
         node: &Node,
@@ -191,13 +192,13 @@ fn beginning(text: &str) -> &str {
     text.get(..text.floor_char_boundary(RECORD_BYTES_MAX - 1)).unwrap_or_default()
 }
 
-/// The pin in the name of a reference under `prefix`.
+/// Parses the pin id that follows `prefix` in a reference name.
 pub(super) fn pin_of(name: &Label, prefix: &str) -> Option<PinId> {
     let (opened, number) = name.as_str().strip_prefix(prefix)?.split('/').next()?.split_once('.')?;
     Some(PinId { opened: LogIndex(opened.parse().ok()?), number: number.parse().ok()? })
 }
 
-/// The reference with a member's counter.
+/// The name of the reference that holds a member's fetch heartbeat counter.
 pub(super) fn beat_label(node: NodeId) -> Label {
     label(format!("{}{}", ReservedReferenceKind::Fetcher.prefix(), node.0))
 }
@@ -218,16 +219,17 @@ pub(super) const NOTES: &str = ReservedReferenceKind::FetchNote.prefix();
 
 const ORIGIN: &str = "origin/";
 
-/// As many as the Pinning Service API allows.
+/// The maximum number of origins per fetch, which is as many as the Pinning Service API allows.
 pub(super) const ORIGINS_MAX: usize = 20;
 
 /// The maximum length of an origin. The rest of a label is needed for the prefix and the pin id.
 pub(super) const ORIGIN_BYTES_MAX: usize = 190;
 
-/// Line numbers have one digit, so that the note names sort correctly.
+/// The maximum number of lines in a text note. Line numbers have one digit, so that the note names sort correctly.
 const LINES_MAX: usize = 10;
 
-/// More notes than a fetch can have, even after concurrent requests.
+/// The page size for reading a fetch's notes. It exceeds the number that a fetch can have, even after concurrent
+/// requests.
 const NOTES_MAX: usize = 256;
 
 #[cfg(test)]

@@ -22,7 +22,7 @@ use crate::runtime;
 use crate::swarm::fetch_records::{FetchNotes, FetchTextNoteKind, ORIGIN_BYTES_MAX, ORIGINS_MAX, UnfinishedFetch};
 use crate::token::{Token, TokenName, TokenUsage};
 
-/// The origins that a fetch tries first, and the token that pays.
+/// The options of a fetch: the origins to try first, and the token whose quota is charged.
 #[derive(Clone, Debug, Default)]
 pub struct FetchRequest {
     origins: Vec<String>,
@@ -47,7 +47,7 @@ pub struct FetchState {
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum FetchError {
-    /// This node doesn't fetch.
+    /// Fetching from the IPFS network is disabled on this node.
     #[error("this node fetches no blocks from the IPFS network: set swarm_fetch = true in its blockraft.toml")]
     Off,
     /// An origin is invalid.
@@ -71,7 +71,8 @@ pub enum FetchError {
 }
 
 impl FetchRequest {
-    /// Adds origins: multiaddresses with peer ids, of which a fetch keeps 20. The rest is [surplus](Self::surplus_origins).
+    /// Adds origins: multiaddresses with peer ids, of which a fetch uses at most 20. The rest become
+    /// [surplus](Self::surplus_origins).
     ///
     /// # Errors
     /// The node doesn't fetch, or an origin is wrong.
@@ -98,7 +99,8 @@ impl FetchRequest {
         &self.surplus
     }
 
-    /// Charges the fetched blocks to a token, if the token has a quota. The owner of a pin always pays instead.
+    /// Charges the fetched blocks to a token, if the token has a quota. If the pin has an owner, the owner is charged
+    /// instead.
     #[must_use]
     pub fn paid_by(mut self, name: &TokenName, token: &Token) -> Self {
         self.payer = token.quota.map(|_| (name.to_string(), token.usage(0)));
@@ -140,7 +142,8 @@ impl PinSet {
         let ordering = runtime::spawn(async move {
             let root = pins.prepare_root(&root).await.map_err(PinError::from)?;
             let new = new_pin(root, &options)?;
-            // A fetch gets only the blocks that the catalog lacks, so it would end without the lost ones.
+            // Fail early if the DAG has lost blocks: a fetch gets only blocks that aren't in the catalog, so it
+            // wouldn't restore them.
             pins.node.check_none_lost(new.root, new.mode).await?;
             let pin = pins.open_waiting(new).await?.pin;
             pins.fetch(pin, request).await.map(|()| pin)
@@ -148,11 +151,11 @@ impl PinSet {
         ordering.await.map_err(|_| PinError::from(UNRECORDED))?
     }
 
-    /// Has this node fetch the missing blocks of a [pin request](Self::pin_request). Another member continues if this
+    /// Makes this node fetch the missing blocks of a [pin request](Self::pin_request). Another member continues if this
     /// one dies.
     ///
-    /// A fetch that is under way moves to this node, since the client may dial only this one. The fetch gets the
-    /// origins, restarts its timeout, and keeps its payer.
+    /// A fetch that is under way moves to this node, since the client may dial only this one. It adds the new origins,
+    /// restarts its timeout, and is still charged to the original token.
     ///
     /// # Errors
     /// See [`FetchError`]. The call may be repeated after any error.
@@ -163,7 +166,7 @@ impl PinSet {
         }
         let notes = FetchNotes::read(node, pin, Consistency::Linearizable).await.map_err(PinError::from)?;
         notes.add_origins(node, &request.origins).await.map_err(unwritten)?;
-        // The earlier responses may concern other origins.
+        // Clear the recorded responses of the sources asked so far, since the origins may have changed.
         notes.set_lines(node, FetchTextNoteKind::Asked, &[]).await.map_err(unwritten)?;
         take_job(node, pin, request.payer).await?;
         let mut ordered = node.shared.swarm.requested.lock();
@@ -182,7 +185,7 @@ impl PinSet {
     /// See [`ReadError`].
     pub async fn fetch_state(&self, pin: PinId, consistency: Consistency) -> Result<Option<FetchState>, ReadError> {
         let job = UnfinishedFetch::read(&self.node, pin, consistency).await?;
-        // The replica is at least as new as at the first read.
+        // A local read is enough: the previous read has already brought this replica up to date.
         let notes = FetchNotes::read(&self.node, pin, Consistency::Local).await?;
         let failure =
             Some(notes.lines(FetchTextNoteKind::Failure).concat()).filter(|reason| job.is_none() && !reason.is_empty());
@@ -242,7 +245,7 @@ async fn take_job(node: &Node, pin: PinId, payer: Option<(String, TokenUsage)>) 
             changed => return changed.map_err(unwritten),
         }
     }
-    // Concurrent requests have just renewed the job.
+    // Every attempt lost to a concurrent request, which has renewed the job, so the fetch runs anyway.
     Ok(())
 }
 

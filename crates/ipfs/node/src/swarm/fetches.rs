@@ -1,4 +1,4 @@
-//! Runs the fetches of a node, and takes over those of members that have fallen silent.
+//! Runs this node's fetches, and takes over those of members whose heartbeat has stopped.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -20,7 +20,7 @@ use crate::swarm::fetch_records::{FetchNotes, UnfinishedFetch, beat_label, recor
 use crate::swarm::stalled_fetches::StalledFetchDetector;
 use crate::task_handle::TaskHandle;
 
-/// Runs a task for each job of this node, up to the concurrency limit.
+/// Runs a task for each fetch job assigned to this node, up to the concurrency limit.
 pub(crate) async fn run_own(node: &Node, config: &SwarmConfig) {
     let attachment = &node.shared.swarm;
     let me = node.shared.identity.node;
@@ -34,7 +34,7 @@ pub(crate) async fn run_own(node: &Node, config: &SwarmConfig) {
         tokio::select! {
             biased;
             Some(ended) = tasks.next() => {
-                // After a panic, the pin keeps its slot, and so isn't retried.
+                // Free the finished fetch's slot. If the task panicked, its pin keeps the slot, and so isn't retried.
                 running.retain(|pin| ended.as_ref().ok() != Some(pin));
                 attachment.ended.notify_waiters();
             }
@@ -59,8 +59,8 @@ pub(crate) async fn run_own(node: &Node, config: &SwarmConfig) {
     }
 }
 
-/// Works on a pin's job if the job is this node's, and records the outcome. After a failure of the cluster the job
-/// stays, and the next scan finds it again.
+/// Runs a pin's fetch if its job is assigned to this node, and records the outcome. If a cluster read or write fails,
+/// the job record remains, and the next scan finds it again.
 async fn fetch(node: &Node, config: &SwarmConfig, pin: PinId) {
     let Ok(Some(job)) = UnfinishedFetch::read(node, pin, Consistency::Linearizable).await else { return };
     if job.node != node.shared.identity.node {
@@ -113,8 +113,8 @@ pub(crate) async fn beat(node: &Node) {
     }
 }
 
-/// Takes over the jobs of members whose heartbeat has stopped. The previous member ends its task when it sees the
-/// change.
+/// Takes over the fetch jobs of members whose heartbeat has stopped. The previous member stops its fetch when it sees
+/// the changed job record.
 pub(crate) async fn take_over(node: &Node) {
     let me = node.shared.identity.node;
     let mut silence = StalledFetchDetector::of(SILENCE);

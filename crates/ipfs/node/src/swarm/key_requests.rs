@@ -19,11 +19,11 @@ use crate::data_plane::exchange_frame::{KEY_MARK, without_bodies};
 /// Passes requests to the swarm, and responses to the callers that wait for them.
 #[derive(Debug, Default)]
 pub(crate) struct KeyRequestRouter {
-    /// The queue of the node's swarm.
+    /// The queue through which the node's swarm receives key requests.
     server: Mutex<Option<mpsc::Sender<(KeyRequestSender, KeyRequest)>>>,
     /// The open requests of this node, by peer and number.
     waiting: Mutex<BTreeMap<(NodeId, u64), oneshot::Sender<KeyResponse>>>,
-    /// The swarm's last report.
+    /// The swarm's latest report on this node's IPNS keys.
     report: Mutex<Option<(IpnsKeyReport, IpnsKeyProblems)>>,
 }
 
@@ -31,7 +31,7 @@ pub(crate) struct KeyRequestRouter {
 #[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct IpnsKeyProblems {
-    /// A name that several keys have.
+    /// A key name that is used by more than one key.
     pub conflict: Option<String>,
     /// The IPNS name of a key whose file is damaged or unreadable.
     pub damaged: Option<String>,
@@ -41,9 +41,9 @@ pub struct IpnsKeyProblems {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum KeyRequest {
-    /// Send some of these keys.
+    /// Asks for these private keys. The response may contain only some of them.
     Fetch(Vec<Vec<u8>>),
-    /// Bring your key files up to date now, and say whether you then have this key.
+    /// Asks the member to bring its key files up to date now, and to say whether it then has this key.
     Sync(Vec<u8>),
 }
 
@@ -63,7 +63,7 @@ pub enum KeyResponse {
 #[derive(Clone, Copy, Debug)]
 pub struct KeyRequestSender(pub(crate) NodeId, pub(crate) u64);
 
-/// The frame's size limit also limits its lists.
+/// An IPNS key request or response on the wire. Its lists have no length limit other than the frame's size limit.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum KeyMessage {
     Request(KeyRequest),
@@ -71,14 +71,15 @@ pub(crate) enum KeyMessage {
 }
 
 impl KeyRequestRouter {
-    /// Directs all further requests to a new queue.
+    /// Creates a new queue for incoming key requests, replacing any earlier one, and returns its receiver.
     pub(crate) fn serve(&self) -> mpsc::Receiver<(KeyRequestSender, KeyRequest)> {
         let (sender, requests) = mpsc::channel(REQUESTS_MAX);
         *self.server.lock() = Some(sender);
         requests
     }
 
-    /// Registers a request. Requests whose callers have given up are forgotten.
+    /// Registers an outgoing request, and returns the receiver of its response. Also removes requests whose callers
+    /// have stopped waiting.
     pub(crate) fn expect(&self, peer: NodeId, number: u64) -> oneshot::Receiver<KeyResponse> {
         let (sender, response) = oneshot::channel();
         let mut waiting = self.waiting.lock();
@@ -87,7 +88,8 @@ impl KeyRequestRouter {
         response
     }
 
-    /// Takes a frame without waiting. If the queue is full, the request is dropped, and its caller times out.
+    /// Handles an incoming key request or response without blocking. If the queue is full, a request is dropped, and
+    /// its sender times out.
     pub(crate) fn receive(&self, transport: &dyn Transport, from: NodeId, bytes: Bytes) -> Result<(), DecodeError> {
         match decode(bytes)? {
             (number, KeyMessage::Request(request)) => match self.running_server() {
@@ -103,7 +105,7 @@ impl KeyRequestRouter {
         Ok(())
     }
 
-    /// `None` until a new swarm has read its key files.
+    /// The swarm's latest report on its keys; `None` until a new swarm has read its key files.
     pub(crate) fn report(&self) -> Option<(IpnsKeyReport, IpnsKeyProblems)> {
         self.report.lock().clone()
     }
@@ -117,7 +119,7 @@ impl KeyRequestRouter {
     }
 }
 
-/// `None` if the frame wasn't queued.
+/// Sends a key message to a member. Returns `None` if the frame couldn't be queued.
 pub(crate) fn send(transport: &dyn Transport, to: NodeId, number: u64, message: &KeyMessage) -> Option<()> {
     transport.send(to, encode(number, message).ok()?).ok()
 }
@@ -131,7 +133,8 @@ fn decode(bytes: Bytes) -> Result<(u64, KeyMessage), DecodeError> {
     Ok((number, message))
 }
 
-/// A [`KeyRequest::Sync`] takes a linearizable read, a fetch and a write to the disk.
+/// The timeout for a key request. It has to cover a [`KeyRequest::Sync`], which takes a linearizable read, a key
+/// transfer and a disk write.
 pub(crate) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 const REQUESTS_MAX: usize = 64;

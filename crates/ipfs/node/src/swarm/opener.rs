@@ -1,4 +1,4 @@
-//! The start of a swarm, for a server that doesn't know the implementation.
+//! The trait through which a server starts a swarm without depending on its implementation.
 
 use core::fmt::Debug;
 use std::sync::Arc;
@@ -12,10 +12,10 @@ use crate::swarm::traits::{Swarm, SwarmError};
 /// Starts a [`Swarm`] from its settings.
 #[async_trait]
 pub trait SwarmOpener: Debug + Send + Sync + 'static {
-    /// Checks the settings, without a file or a socket.
+    /// Validates the settings, without touching any file or socket.
     ///
     /// # Errors
-    /// A setting is wrong, or lacks another.
+    /// A setting is invalid, or requires another one that isn't set.
     fn check(&self, config: &SwarmConfig) -> Result<(), SwarmError>;
 
     /// Starts the swarm on the current runtime, and [attaches](Node::attach_swarm) it to the node.

@@ -1,4 +1,5 @@
-//! Searches for a shared pin above a block. A short search never waits for a long one.
+//! Searches a block's ancestors for a shared pin. Short searches have their own permits, so they never wait for a long
+//! one.
 
 use std::sync::Arc;
 
@@ -14,8 +15,8 @@ use crate::read::reader::BlockReader;
 pub(crate) struct PinSearches {
     pub(crate) marked: Arc<PublicBlocks>,
     pub(crate) pinned: Arc<PublicBlocks>,
-    /// Two search lanes, each with its permits and the number of reads that a search may make in it. One of the
-    /// reader's scan permits stays free for clients.
+    /// The permits and the catalog read limit for short searches, and then for long ones. Together they leave one of
+    /// the reader's scan permits free for clients.
     lanes: [(Arc<Semaphore>, usize); 2],
 }
 
@@ -37,7 +38,7 @@ impl PinSearches {
             let permit = permits.acquire_owned().await;
             let blocks = Arc::clone(blocks);
             let search = reader.look_up(Consistency::Local, move |rows| {
-                // The search holds the permit itself, because it continues if the caller is cancelled.
+                // Move the permit into the closure, because the search keeps running if the caller is cancelled.
                 let _index = permit;
                 blocks.contains(rows, &multihash, reads_max)
             });

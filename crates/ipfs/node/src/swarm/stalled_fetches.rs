@@ -1,4 +1,4 @@
-//! Finds the jobs whose member has fallen silent.
+//! Finds the fetch jobs whose member has stopped sending heartbeats.
 
 use core::time::Duration;
 use std::collections::{BTreeSet, VecDeque};
@@ -24,11 +24,11 @@ impl StalledFetchDetector {
         Self { time, applied: VecDeque::new(), after: None }
     }
 
-    /// The jobs on the next page for which both the job and its member's heartbeat counter have been unchanged for the
-    /// whole timeout.
+    /// Scans the next page of fetch jobs, and returns those for which both the job record and its member's heartbeat
+    /// counter have been unchanged for the whole timeout.
     pub(super) async fn look(&mut self, node: &Node) -> Vec<(PinId, UnfinishedFetch)> {
         if node.current_leader().is_none() {
-            // No member can raise its counter meanwhile.
+            // Restart the timeout: without a leader, no member can write its heartbeat.
             self.applied.clear();
             return Vec::new();
         }
@@ -40,7 +40,7 @@ impl StalledFetchDetector {
         old.retain(|(.., set)| *set <= long_ago);
         let mut silent = BTreeSet::new();
         for member in old.iter().map(|(_, job, _)| job.node).collect::<BTreeSet<NodeId>>() {
-            // In a replica that lags, every member looks silent.
+            // Read the heartbeat linearizably: in a lagging replica, every member would look inactive.
             let beat = node.reference(beat_label(member), Consistency::Linearizable).await;
             if beat.is_ok_and(|beat| beat.value.is_none_or(|beat| beat.set.index <= long_ago)) {
                 silent.insert(member);

@@ -8,7 +8,7 @@ pub struct SwarmStatus {
     pub id: String,
     /// The public key, in the protobuf form of libp2p.
     pub public_key: Vec<u8>,
-    /// The addresses for peers, without the peer id.
+    /// The addresses at which peers can reach this node, without the peer id.
     pub addresses: Vec<String>,
     /// The protocols that peers can speak with the node.
     pub protocols: Vec<String>,
@@ -18,17 +18,18 @@ pub struct SwarmStatus {
     pub dht_peers: u64,
     /// Blocks sent to peers.
     pub served_blocks: u64,
-    /// Their bytes.
+    /// The total size of the blocks sent to peers, in bytes.
     pub served_bytes: u64,
     /// Received blocks that were wrong, or not asked for.
     pub dropped_blocks: u64,
     /// Messages that were too long or malformed.
     pub bad_messages: u64,
-    /// Keys announced in the DHT.
+    /// The number of keys (block multihashes) that were announced in the DHT.
     pub announced: u64,
-    /// Known keys that wait for their announcement.
+    /// The number of known keys (block multihashes) that are waiting to be announced in the DHT.
     pub announce_backlog: u64,
-    /// Blocks that this round doesn't announce, because its budget is used up. Blocks below them aren't counted.
+    /// The number of blocks that the current announcement cycle skips, because it has reached its limit. Their
+    /// descendants aren't counted.
     pub announce_left_out: u64,
     /// IPNS records stored in the DHT.
     pub published: u64,
@@ -76,6 +77,6 @@ pub struct FetchCounts {
     pub failed: u64,
     /// Blocks fetched and stored.
     pub blocks: u64,
-    /// Their bytes.
+    /// The total size of the fetched blocks, in bytes.
     pub bytes: u64,
 }

@@ -14,7 +14,7 @@ use crate::swarm::status::{SwarmKey, SwarmPeer, SwarmStatus};
 /// A node's peer on the IPFS network. Any runtime may call the methods, and every future may be dropped.
 #[async_trait]
 pub trait Swarm: Debug + Send + Sync + 'static {
-    /// The identity and the counters.
+    /// Returns the swarm's identity and counters.
     fn status(&self) -> SwarmStatus;
 
     /// The connected peers.
@@ -41,15 +41,18 @@ pub trait Swarm: Debug + Send + Sync + 'static {
     /// This node's keys, and the published keys that the node lacks. `self` is the key of the node's peer id.
     async fn keys(&self) -> Result<Vec<SwarmKey>, SwarmError>;
 
-    /// Stores a private key in the form of `ipfs key export` at this node, or a new Ed25519 key for `None`.
+    /// Stores a private key on this node. `key` is in the format of `ipfs key export`; if it is `None`, a new Ed25519
+    /// key is generated.
     ///
     /// `blockraft-swarm` replicates keys, and their removals and renames, to all members that have a swarm.
     /// Storing the same key under the same name again succeeds.
     async fn add_key(&self, name: &str, key: Option<Vec<u8>>) -> Result<SwarmKey, SwarmError>;
 
-    /// Makes a private key the key `self`, and keeps the former key under another name. May be repeated.
+    /// Installs a private key as the node's own key, `self`, and keeps the former key under another name. The call is
+    /// idempotent.
     ///
-    /// Names use the key at once, and the peer id changes at the next start. No other running peer may have that id.
+    /// IPNS uses the new key at once, but the peer id changes only at the next start. No other running peer may have
+    /// that id.
     async fn set_peer_key(&self, _key: Vec<u8>) -> Result<SwarmKey, SwarmError> {
         Err(SwarmErrorKind::Off.because("this swarm can't change its peer id"))
     }
@@ -65,8 +68,8 @@ pub trait Swarm: Debug + Send + Sync + 'static {
         Err(SwarmErrorKind::Failed.because("this swarm can't rename keys"))
     }
 
-    /// Publishes a reference under a key, from now on, and waits for the first record in the DHT. Every member with the
-    /// key follows the changes of the reference.
+    /// Starts publishing a reference under an IPNS key, and waits until the first record is in the DHT. Every member
+    /// that has the key republishes when the reference changes.
     ///
     /// After [`SwarmErrorKind::Unreachable`] the reference is published, and the record follows later.
     async fn publish(&self, key: &str, reference: &str, publishing: Publishing) -> Result<SwarmKey, SwarmError>;
@@ -83,7 +86,8 @@ pub trait Swarm: Debug + Send + Sync + 'static {
         Err(SwarmErrorKind::Off.because("this swarm can't resolve names offline"))
     }
 
-    /// The value of an IPNS name, which may be another name, and the signed record.
+    /// Looks up an IPNS name without following it further. Returns its value, which may be another name, and the signed
+    /// record.
     async fn record(&self, _name: &str) -> Result<(ResolvedIpnsName, Vec<u8>), SwarmError> {
         Err(SwarmErrorKind::Off.because("this swarm serves no IPNS records"))
     }
@@ -95,7 +99,7 @@ pub trait BlockSource: Debug + Send + Sync {
     /// Adds [origins](Swarm::usable_origin) to ask. Known origins change nothing.
     fn add_origins(&self, origins: &[String]);
 
-    /// Asks until somebody sends the block. Many calls run at once.
+    /// Keeps requesting the block until some source sends it. Many calls may run at once.
     async fn get(&self, cid: &Cid) -> FetchedBlock;
 
     /// The sources that were asked for a block that hasn't arrived, each with its response.
@@ -135,14 +139,15 @@ pub struct Publishing {
     pub lifetime: Duration,
     /// How long readers may cache a record; 5 minutes by default. A longer TTL than the lifetime is cut to that.
     pub ttl: Duration,
-    /// The least sequence number; by default the Unix time in microseconds.
+    /// The minimum sequence number of the record; by default the Unix time in microseconds.
     pub sequence: Option<u64>,
-    /// Whether publishing succeeds without a record in the DHT or at a router.
+    /// Whether publishing succeeds even if the record couldn't be stored in the DHT or at a router.
     pub allows_offline: bool,
 }
 
 impl Publishing {
-    /// The given times, or the defaults. The default TTL is at most the lifetime.
+    /// Creates options with the given lifetime and TTL, using the default for each `None`. The default TTL is capped at
+    /// the lifetime.
     #[must_use]
     pub fn new(lifetime: Option<Duration>, ttl: Option<Duration>) -> Self {
         let usual = Self::default();
@@ -176,7 +181,7 @@ impl Default for Publishing {
     }
 }
 
-/// The value of a name.
+/// The result of resolving an IPNS name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ResolvedIpnsName {
@@ -201,9 +206,9 @@ impl ResolvedIpnsName {
 pub struct SwarmError {
     /// The kind of failure, which shows what the caller can do about it.
     pub kind: SwarmErrorKind,
-    /// The reason with all causes, for people.
+    /// A human-readable description, including all causes.
     pub message: String,
-    /// The kind of the cause, of which only the text is kept otherwise.
+    /// The kind of the underlying error. Apart from this, only its text is kept.
     pub(crate) cause: ErrorKind,
 }
 
@@ -224,7 +229,7 @@ pub enum SwarmErrorKind {
 }
 
 impl SwarmErrorKind {
-    /// An error of this kind.
+    /// Creates an error of this kind with the given message.
     pub fn because(self, message: impl Into<String>) -> SwarmError {
         SwarmError { kind: self, message: message.into(), cause: ErrorKind::Failed }
     }

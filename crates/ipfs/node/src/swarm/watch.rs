@@ -20,7 +20,8 @@ impl RunningFetch<'_> {
             sleep(WATCH_PERIOD).await;
             match self.follow_job().and_then(|()| self.move_pin(&mut held)).await {
                 Ok(()) => {}
-                // Leave this to the traversal, which counts its last blocks, and then finds the pin complete.
+                // Let the traversal end the fetch: it first adds its last blocks to the counters, and then finds the
+                // pin complete.
                 Err(FetchOutcome::Complete) => continue,
                 Err(end) => return end,
             }
@@ -60,7 +61,7 @@ impl RunningFetch<'_> {
         Ok(())
     }
 
-    /// Advances the pin if it can make progress. `held` is the number of the pin's blocks at the last call.
+    /// Advances the pin if it can make progress. `held` is the number of blocks that were pinned at the previous call.
     async fn move_pin(&self, held: &mut Option<u64>) -> Result<(), FetchOutcome> {
         let pins = self.node.pin_set();
         let has_stored = core::mem::take(&mut self.progress.lock().has_stored);
@@ -93,7 +94,8 @@ impl RunningFetch<'_> {
         }
     }
 
-    /// The time without progress, and a recent failure of the cluster. Counts the fetch as stuck after [`STUCK_AFTER`].
+    /// Returns the time since the fetch last made progress, and any recent cluster failure. Marks the fetch as stuck
+    /// after [`STUCK_AFTER`].
     fn stall(&self) -> (Duration, Option<String>) {
         let mut progress = self.progress.lock();
         let still = progress.at.elapsed();

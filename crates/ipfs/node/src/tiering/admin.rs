@@ -25,7 +25,7 @@ pub enum BucketError {
     Unusable {
         /// The member.
         node: NodeId,
-        /// Its failure.
+        /// Why the member can't use the bucket.
         failure: String,
     },
     /// A member is down or behind. The bucket isn't attached.
@@ -39,7 +39,7 @@ pub enum BucketError {
     NoSpace {
         /// The member.
         node: NodeId,
-        /// The bytes of all blocks.
+        /// The total size of all blocks, in bytes.
         bytes: u64,
     },
     /// A purge would have to remove objects from before a forced recovery or a takeover, which must be adopted first.
@@ -54,7 +54,7 @@ pub enum BucketError {
         /// The failure.
         what: String,
     },
-    /// A move has begun, and hasn't ended.
+    /// A move to another bucket is in progress.
     #[error(
         "a move is under way, and uploads pause: repeat `blockraft bucket move` once all members are up and have checked \
          the copy, or cancel it with `{}`",
@@ -64,7 +64,7 @@ pub enum BucketError {
         /// The bucket in use.
         address: String,
     },
-    /// An adoption would remove a state with writes that this cluster never had.
+    /// Adopting the bucket would delete a checkpoint or restore point that contains writes that this cluster never had.
     #[error(
         "nothing was changed, because the old cluster saved a later state, which an adoption removes. First copy what you \
          need with `{}` and --root CID or --data NEW. Then add --discard-later-state",
@@ -73,7 +73,7 @@ pub enum BucketError {
     LaterState {
         /// The cluster's prefix.
         prefix: String,
-        /// The newest such checkpoint or restore point.
+        /// The id of the newest checkpoint or restore point that would be deleted.
         id: String,
     },
     /// The destination of a move lacks the cluster's marker, or can't be read.
@@ -87,7 +87,7 @@ pub enum BucketError {
         /// The failure.
         failure: String,
     },
-    /// A member of the old cluster has responded to the check before an adoption.
+    /// The bucket wasn't adopted, because a member of the old cluster is still running.
     #[error(
         "nothing was changed, because members of the old cluster are running, and would lose blocks. If this is a \
          rehearsal, stop it. Otherwise stop them permanently, and try again"

@@ -77,7 +77,8 @@ impl Bucket {
         drop(timeout(OPENER_TIMEOUT, runtime::ordered(self.opener.subscribe().wait_for(Option::is_some))).await);
     }
 
-    /// The cluster's prefix in the bucket. After a failure, the bucket is opened again.
+    /// Returns the handle of the cluster's prefix in the bucket. The handle is cached, and the bucket is reopened after
+    /// a failure.
     pub(crate) async fn prefix(&self, tier: &BucketTier) -> Result<BucketPrefix, TieringError> {
         if let Some(known) = self.known(tier.id) {
             return known;
@@ -96,8 +97,8 @@ impl Bucket {
         prefix
     }
 
-    /// Writes the cluster's marker to the prefix of an attachment. The `live` packs distinguish the right server from a
-    /// wrong one.
+    /// Writes the cluster's marker object to the prefix of `tier`. The `live` packs are used to check that the address
+    /// leads to the right server.
     pub(crate) async fn mark_prefix(
         &self,
         tier: &BucketTier,
@@ -123,7 +124,7 @@ impl Bucket {
         ))
     }
 
-    /// Why the bucket couldn't be opened the last time.
+    /// The error of the latest attempt to open the bucket, if it failed.
     pub(crate) fn failure(&self) -> Option<TieringError> {
         self.opened.lock().as_ref()?.prefix.clone().err()
     }
@@ -152,7 +153,7 @@ impl Bucket {
     }
 }
 
-/// The minimum number of beats between two attempts to open the bucket.
+/// The minimum time between two attempts to open the bucket, in beats (`TieringPolicy::beat`).
 const REOPEN_BEATS: u32 = 5;
 
 /// The maximum number of repairs for cold reads: by default, a quarter of the data plane's repair slots.

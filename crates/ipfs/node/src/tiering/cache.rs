@@ -23,32 +23,34 @@ use crate::runtime;
 
 pub(crate) struct BucketReadCache {
     state: Mutex<CacheState>,
-    /// The budget for requests in flight, in KiB.
+    /// Limits the total size of the bucket requests in flight. One permit is one KiB.
     budget: Semaphore,
-    /// The budget for all read-ahead, in KiB.
+    /// Limits the total size of the blocks that are read ahead. One permit is one KiB.
     ahead: Arc<Semaphore>,
 }
 
 /// Keeps the request for a block running, and afterwards keeps the block's bytes in memory.
 pub(crate) type CacheClaim = Arc<FetchedBytes>;
 
-/// The bytes, and whether they came with the request of another block.
+/// A shared future for a block's bytes, and for whether they were fetched by the bucket request of a neighbouring
+/// block.
 type FetchedBytes = Shared<oneshot::Receiver<Result<(Option<Bytes>, bool), TieringError>>>;
 
 #[derive(Default)]
 struct CacheState {
-    /// Keyed by pack and offset. The position that identifies a pack is never reused, even after a detachment.
+    /// The blocks that are being read or are cached, keyed by pack id and offset. A pack id is never reused, even after
+    /// a detachment.
     claims: BTreeMap<(CommandPosition, u64), Weak<FetchedBytes>>,
     /// The length of `claims` after the last removal of dropped claims.
     swept: usize,
-    /// Awaited blocks without a request yet.
+    /// Blocks that readers are waiting for, and for which no bucket request has been sent yet.
     gathered: Vec<RangeRequest>,
     /// The most recently read blocks, with their cost in bytes. They serve reads until the local copy is stored.
     recent: VecDeque<(CacheClaim, u64)>,
     recent_bytes: u64,
-    /// When bytes last arrived.
+    /// When bytes last arrived from the bucket.
     moved_at: Option<Instant>,
-    /// When a request was last found slow.
+    /// When a bucket request last exceeded `SLOW_REQUEST_THRESHOLD`.
     slow_at: Option<Instant>,
     /// The total bytes that the node had read from the bucket when the bucket became unresponsive.
     silent_at: Option<u64>,
@@ -111,7 +113,7 @@ impl BucketReadCache {
         self.get(prefix, pack, range).await
     }
 
-    /// Fetches blocks that a reader will await soon, unless they would hold up blocks that are awaited now.
+    /// Prefetches blocks that a reader will need soon, unless that would delay blocks that readers are waiting for now.
     pub(crate) fn read_ahead(
         self: &Arc<Self>,
         prefix: &BucketPrefix,
@@ -131,8 +133,8 @@ impl BucketReadCache {
         Some((claims, capacity))
     }
 
-    /// Returns the result of `work`, or `None` at `end`. While blocks keep arriving, the wait is extended until
-    /// `stall_timeout` after their last bytes.
+    /// Waits for `work`, and returns `None` if the deadline `end` passes first. While blocks keep arriving, the wait is
+    /// extended until `stall_timeout` after their last bytes.
     ///
     /// The bytes of all readers count, since a read may be queued behind others. The object store times out an
     /// individual stalled request.
@@ -152,7 +154,8 @@ impl BucketReadCache {
         }
     }
 
-    /// Notes that a read timed out, after the node had read `read_bytes` from the bucket.
+    /// Marks the bucket as unresponsive after a read timed out. `read_bytes` is the total that the node had read from
+    /// the bucket by then.
     pub(crate) fn note_silence(&self, read_bytes: u64) {
         self.state.lock().silent_at = Some(read_bytes);
     }
@@ -167,8 +170,8 @@ impl BucketReadCache {
         state.silent_at.is_some()
     }
 
-    /// Waits briefly for more blocks, because those of one batch are requested one by one, each after a check of the
-    /// local disk.
+    /// Waits briefly to collect more blocks, and then requests them from the bucket. The blocks of one batch get here
+    /// one by one, each after a check of the local disk.
     async fn gather(self: Arc<Self>) {
         for _ in 0..GATHER_PAUSES_MAX {
             let count = self.state.lock().gathered.len();
@@ -181,8 +184,8 @@ impl BucketReadCache {
         self.request(wanted);
     }
 
-    /// Starts a request for each run of neighbouring blocks. The gaps in a run add at most an eighth to the size of its
-    /// blocks and their headers.
+    /// Starts one range request for each run of neighbouring blocks in a pack. The unwanted bytes between the blocks
+    /// add at most an eighth to the size of the blocks and their headers.
     fn request(self: &Arc<Self>, mut wanted: Vec<RangeRequest>) {
         wanted.sort_by_key(|block| (block.pack.id, block.range.start));
         let allowance = |block: &RangeRequest| (block.range.end - block.range.start) * 9 / 8 + HEAD_BYTES_MAX;
@@ -215,7 +218,7 @@ impl BucketReadCache {
         };
         for RangeRequest { range, reply: response, .. } in run {
             let part = (range.start - start) as usize..(range.end - start) as usize;
-            // A copy, so that a block doesn't keep its neighbours in memory.
+            // Copy the block out of the response, so that it doesn't keep its neighbours' bytes in memory.
             let copy = |bytes: Bytes| bytes.get(part).map(Bytes::copy_from_slice);
             drop(response.send(read.clone().map(|bytes| (bytes.and_then(copy), start < range.start))));
         }
@@ -238,7 +241,7 @@ impl BucketReadCache {
                 state.slow_at = Some(now);
             }
         };
-        // Some object stores report no progress until the read is complete.
+        // Report progress at the end too, because some object stores report none while the read is running.
         Ok(prefix.read_pack(pack, range, &progress).await?.inspect(|bytes| progress(bytes.len())))
     }
 }
@@ -250,7 +253,8 @@ impl fmt::Debug for BucketReadCache {
 }
 
 impl CacheState {
-    /// A claim on a block, and what to fetch if the claim is new. A failure is never handed to a later reader.
+    /// Returns a claim on a block, and the request to send if the block isn't already cached or being fetched. A failed
+    /// fetch is never reused for a later reader.
     fn claim(
         &mut self,
         prefix: &BucketPrefix,
@@ -282,7 +286,7 @@ impl CacheState {
     }
 }
 
-/// Whether the bytes have arrived; `None` while the request is in flight.
+/// Whether the fetch of a block has succeeded; `None` while the request is in flight.
 fn outcome(arrival: &FetchedBytes) -> Option<bool> {
     arrival.clone().now_or_never().map(|arrived| matches!(arrived, Ok(Ok((Some(_), _)))))
 }
@@ -298,7 +302,7 @@ const IN_FLIGHT_KIB_MAX: u64 = 48 << 10;
 /// The minimum budget that a request takes, which limits the requests in flight to 96.
 const REQUEST_KIB_MIN: u64 = 512;
 
-/// 8 MiB of blocks, with their headers.
+/// The maximum size of one range request to the bucket: 8 MiB of blocks, plus their headers.
 const REQUEST_BYTES_MAX: u64 = (8 << 20) + (64 << 10);
 
 /// The maximum size of the header in front of a block in a pack.
@@ -308,7 +312,8 @@ const GATHER_PAUSE: Duration = Duration::from_millis(1);
 
 const GATHER_PAUSES_MAX: u32 = 4;
 
-/// A request that takes longer shows that the link is saturated. Read-ahead is then suspended for [`SLOW_FOR`].
+/// A bucket request that takes longer than this indicates a saturated link. Read-ahead is then suspended for
+/// [`SLOW_FOR`].
 const SLOW_REQUEST_THRESHOLD: Duration = Duration::from_secs(1);
 
 const SLOW_FOR: Duration = Duration::from_secs(5);

@@ -1,7 +1,8 @@
-//! Refuses writes in a cluster that was replaced, since it could never save them to the bucket.
+//! Refuses writes once another cluster has taken over this cluster's bucket, since the writes could never be saved
+//! there.
 //!
 //! After a start, writes wait until the member has caught up with the log, and then up to three seconds for a check of
-//! the bucket. If the bucket is unreachable, the catalog's record decides.
+//! the bucket. If the bucket is unreachable, the last result recorded in the catalog applies.
 
 use core::time::Duration;
 use std::sync::{Arc, OnceLock, Weak};
@@ -19,7 +20,8 @@ use crate::runtime;
 #[derive(Debug)]
 pub(crate) struct BucketFence {
     gauge: Arc<TieringState>,
-    /// Weak, because a task with a writer may end a moment after the node.
+    /// A weak reference, so that a task that holds a writer and exits shortly after the node doesn't keep the catalog
+    /// open.
     rows: Weak<TieringCatalog>,
     /// See [`starts_with_bucket`].
     starts_with_bucket: bool,
@@ -39,8 +41,9 @@ impl BucketFence {
         Self { gauge, rows, starts_with_bucket, deadline: OnceLock::new(), request_timeout }
     }
 
-    /// Fails if the cluster was replaced. Right after a start, this waits until the node has caught up and checked the
-    /// bucket. The time of the first attempt to check it doesn't count against the request timeout.
+    /// Fails if another cluster has replaced this one as the bucket's user. Right after a start, this waits until the
+    /// node has caught up and checked the bucket. The time of the first attempt to check it doesn't count against the
+    /// request timeout.
     pub(crate) async fn pass(&self) -> Result<(), WriteError> {
         let refusal = |within, reason| WriteError::NotProposed { within, reason, leader: None };
         let decide =
@@ -49,7 +52,7 @@ impl BucketFence {
         if let Some(informed) = self.gauge.first_result()
             && self.may_have_bucket()
         {
-            // A refusal needs no quorum.
+            // If the cluster is already known to be replaced, refuse at once instead of waiting for a quorum.
             decide()?;
             let waited = Box::pin(timeout(self.request_timeout, runtime::ordered(informed))).await;
             waited.map_err(|_| refusal(self.request_timeout, NotProposedReason::NoLeader))?;
@@ -61,7 +64,7 @@ impl BucketFence {
     pub(crate) async fn is_replaced(&self) -> bool {
         self.await_first_check().await;
         if let Some(rows) = self.rows.upgrade() {
-            // The last result stays if the catalog can't be read.
+            // Ignore a read error: the previous result then stays in force.
             drop(self.gauge.read_replacement(&rows));
         }
         self.knows_replaced()
@@ -89,15 +92,16 @@ impl BucketFence {
     }
 }
 
-/// Whether the catalog or the log shows a bucket. After a crash, the catalog may be older than the attachment, and it may
-/// pass through a detachment while the log is replayed.
+/// Whether the cluster may have a bucket at startup, according to the catalog or the unapplied log. The catalog alone
+/// isn't enough: after a crash it may predate the attachment, and it may pass through a detachment while the log is
+/// replayed.
 pub(crate) fn starts_with_bucket(rows: &TieringCatalog, log: &dyn LogReader, group: GroupId, last: LogIndex) -> bool {
     if rows.tier().is_ok_and(|tier| tier.value.is_some_and(|tier| tier.is_in_use())) {
         return true;
     }
     let is_cold = |request: &Request| matches!(request.command, AnyCommand::Dag(DagCommand::Cold(_)));
     let mut next = rows.state().position.index.next();
-    // The driver reads the same entries, and reports a failure.
+    // A log read error can be ignored here: the driver reads the same entries, and reports it.
     while let Ok(entries) = log.entries(group, next, last, READ_BYTES_MAX)
         && let Some(end) = entries.last()
     {

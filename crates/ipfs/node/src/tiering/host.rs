@@ -38,12 +38,12 @@ pub(crate) struct NodeTieringHost {
     pub(crate) reader: BlockReader,
     pub(crate) writer: CommandWriter,
     pub(crate) log_holds: LogCompactionHolds,
-    // Fields are dropped in order, so the token is dropped last.
+    // Declared last, so that it is dropped after the fields that use the disks.
     pub(crate) work_token: DiskWorkGuard,
 }
 
 impl NodeTieringHost {
-    /// Runs until the node stops.
+    /// Runs the tiering tasks until the node stops.
     pub(crate) async fn run_tiering_tasks(self) {
         let mut roles = runtime::task_roles(self.reader.driver.roles());
         let bucket = Arc::clone(&self.reader.bucket);
@@ -55,7 +55,8 @@ impl NodeTieringHost {
                 tokio::select! {
                     biased;
                     _ = roles.wait_for(|status| status.role != Role::Leader) => {}
-                    // A fenced leader steps down only after an election timeout.
+                    // Stop the leader's tasks as soon as the node is fenced, because it steps down only after an
+                    // election timeout.
                     () = fence.until(true) => {}
                     () = tasks.lead() => {}
                 }
@@ -72,7 +73,7 @@ impl NodeTieringHost {
     fn parts(&self, since: Option<LogIndex>) -> BoxStream<'static, Result<CheckpointPart, ReadRowError>> {
         let (sender, mut parts) = mpsc::channel(1);
         let held = (self.reader.rows.clone(), self.work_token.clone());
-        // The thread ends with the stream.
+        // The blocking task exits when the returned stream is dropped.
         runtime::spawn_blocking_async(move || async move {
             let held = held;
             let export = match held.0.export() {
@@ -91,7 +92,7 @@ impl NodeTieringHost {
         stream::poll_fn(move |context| parts.poll_recv(context)).boxed()
     }
 
-    /// Calls the data plane in the consensus loop.
+    /// Runs `call` on the data plane, inside the consensus loop, and returns its result.
     async fn call<T: Send + 'static>(
         &self,
         call: impl FnOnce(&mut PayloadExchange<VouchedBlock>) -> T + Send + 'static,
@@ -135,7 +136,7 @@ impl TieringHost for NodeTieringHost {
 
     async fn run_offloaded(&self, work: Box<dyn FnOnce() + Send>) {
         let work_token = self.work_token.clone();
-        // The caller detects work that didn't finish.
+        // A cancellation can be ignored here: the caller notices that `work` didn't finish.
         let _ended = runtime::spawn_blocking(move || (work(), work_token).0).await;
     }
 
@@ -185,7 +186,8 @@ impl TieringMember for NodeTieringHost {
     }
 
     async fn copies(&self, names: &[Multihash]) -> Result<Vec<Option<Block>>, TieringError> {
-        // A block leaves the log's memory only once it is in the store.
+        // Check the in-memory inlined blocks before the store. A block is dropped from memory only once it is in the
+        // store, so this order can't miss it.
         let inlined: Vec<_> = names.iter().map(|name| self.reader.inline.get(name)).collect();
         let stored = self.reader.blocks.get_many(names).await.map_err(of_store)?;
         let copy = |(name, (inlined, stored)): (&Multihash, (Option<Block>, Lookup))| match stored {
@@ -219,7 +221,8 @@ impl TieringMember for NodeTieringHost {
     }
 
     async fn is_lost(&self, name: Multihash, length: u32) -> bool {
-        // The scrub waits longer for the peers, but may have asked while one of them was down.
+        // Queue the block for the scrub, which waits longer for the peers. Even if the scrub has given up, ask the
+        // peers again below: one of them may have been down at the time.
         self.reader.scrub.send_modify(|scrub| scrub.record_if_capacity(name));
         let is_listed = self.reader.scrub.borrow().kept.unrepairable.contains(&name);
         let has_overflowed = self.reader.scrub.borrow().kept.has_overflowed;
@@ -274,7 +277,7 @@ fn of_store(error: impl ToString) -> TieringError {
     TieringError::Local(error.to_string())
 }
 
-/// How long a background task waits for a copy from a peer.
+/// How long a tiering task waits for a peer to supply a copy, in beats (`TieringPolicy::beat`).
 const PEERS_BEATS: u32 = 20;
 
 const DELETION_PAUSE: Duration = Duration::from_millis(2);

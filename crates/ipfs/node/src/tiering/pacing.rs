@@ -1,7 +1,7 @@
 //! Backpressure: slows puts down to the rate of the uploads to the bucket.
 //!
-//! Only the limit of the node that receives a put can slow it down, which is why all members should have the same
-//! `local_bytes`. A put waits until uploads free space, or the leader reports that they are failing.
+//! A put is throttled only by the local size limit of the node that receives it, which is why all members should have
+//! the same `local_bytes`. A put waits until uploads free space, or the leader reports that they are failing.
 
 use core::time::Duration;
 
@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 use crate::read::reader::BlockReader;
 
 impl BlockReader {
-    /// Whether the local capacity is nearly used up, and uploads will free space.
+    /// Whether puts should wait: the local capacity is nearly used up, and uploads to the bucket will free space.
     pub(crate) fn paces_puts(&self) -> bool {
         let (policy, leader) = (*self.bucket.policy.lock(), self.driver.roles().borrow().leader);
         let tier = || self.rows.tier().ok()?.value;
@@ -19,8 +19,8 @@ impl BlockReader {
             && tier().zip(leader).is_some_and(|(tier, leader)| is_draining(&policy, &tier, leader))
     }
 
-    /// Waits while uploads make progress, and then a little longer for the eviction. The store decides whether the put
-    /// fits.
+    /// Delays a put while uploads to the bucket make progress, and then a little longer for the eviction. Never fails:
+    /// the block store decides whether the put fits.
     pub(crate) async fn wait_for_space(&self) {
         let gauge = &self.bucket.gauge;
         let begun = Instant::now();
@@ -31,7 +31,8 @@ impl BlockReader {
             if self.paces_puts() {
                 paced_at = Instant::now();
             } else {
-                // The tiering state reflects the last pack slightly later than the catalog does.
+                // Keep waiting for a few beats after the uploads finish: the tiering state reflects the last pack
+                // slightly later than the catalog does.
                 let is_fresh =
                     begun < paced_at && paced_at.elapsed() < 5 * policy.beat && gauge.is_nearly_full(&policy);
                 let expects_space = is_fresh || gauge.should_delay_put(&policy, self.clock.now());
@@ -44,7 +45,8 @@ impl BlockReader {
     }
 }
 
-/// A put continues once this much space was freed, because after an outage the whole backlog may take hours.
+/// A waiting put continues once this many bytes have been freed. It doesn't wait for the whole backlog, which may take
+/// hours after an outage.
 const RELIEF_BYTES: u64 = 64 << 20;
 
 /// The longest wait of a put, in case the object store neither responds nor fails.

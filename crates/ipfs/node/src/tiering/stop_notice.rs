@@ -1,4 +1,5 @@
-//! A voter records when it stops and when it is back. These notices close and open the leader's gate for writes.
+//! Stop notices: a voter records in the catalog that it is stopping, and withdraws the notice after its restart. The
+//! leader refuses writes while the stopping voters would break the quorum.
 
 use core::time::Duration;
 use std::sync::Arc;

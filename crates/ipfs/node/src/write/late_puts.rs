@@ -20,7 +20,7 @@ pub(crate) struct LatePuts {
 }
 
 impl LatePuts {
-    /// Lists a put from the end of `usual_time` until the future is dropped.
+    /// Waits for `usual_time`, and then registers the put as late until the future is dropped.
     pub(crate) async fn list_after(&self, usual_time: Duration, op: PutId, name: Multihash) -> Infallible {
         sleep(usual_time).await;
         self.names.lock().insert(op, name);
@@ -35,7 +35,7 @@ impl LatePuts {
     }
 }
 
-/// Takes a put off the list when dropped.
+/// Unregisters a late put when dropped.
 struct LatePutGuard<'a> {
     puts: &'a LatePuts,
     op: PutId,

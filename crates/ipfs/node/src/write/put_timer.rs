@@ -1,4 +1,4 @@
-//! Times of the stages of puts at this node, and of its disk writes for puts.
+//! Latency histograms for the stages of puts on this node, and for the disk writes that puts cause.
 
 use core::array;
 use core::convert::Infallible;
@@ -13,10 +13,11 @@ use tracing::{debug, info};
 
 use crate::driver::NodeDriver;
 
-/// Counts the times of all stages.
+/// Records the latency of each stage of a put.
 #[derive(Debug, Default)]
 pub(crate) struct PutTimer {
-    /// Hashing the blocks of a request, with the wait for a thread. Precedes `put`.
+    /// The time to hash the blocks of a request, including the wait for a thread. Not part of `put`, which starts
+    /// afterwards.
     pub(crate) hash: StageHistogram,
     /// The wait for a write permit, caused by backpressure.
     pub(crate) permit_wait: StageHistogram,
@@ -24,7 +25,7 @@ pub(crate) struct PutTimer {
     pub(crate) copies: StageHistogram,
     /// The time until a majority has the log entry on disk and this node has applied it.
     pub(crate) entry: StageHistogram,
-    /// A whole put.
+    /// The total time of a put.
     pub(crate) put: StageHistogram,
     /// A synced write of blocks to the node's store.
     pub(crate) block_write: StageHistogram,
@@ -43,12 +44,12 @@ impl Default for StageHistogram {
 }
 
 impl StageHistogram {
-    /// Counts the time since `begun`.
+    /// Records the time since `begun` as one sample.
     pub(crate) fn end(&self, begun: Instant) {
         self.end_many(begun, 1);
     }
 
-    /// Counts the time since `begun` for each of `puts`.
+    /// Records the time since `begun` as `puts` samples.
     pub(crate) fn end_many(&self, begun: Instant, puts: usize) {
         self.add(begun.elapsed(), puts as u64);
     }
@@ -65,7 +66,7 @@ impl StageHistogram {
 }
 
 impl PutTimer {
-    /// All times since the start of the node.
+    /// Returns the latency histograms of all stages since the node started.
     pub(crate) fn times(&self) -> PutStageLatencies {
         let Self { hash, permit_wait: capacity, copies, entry, put, block_write, log_write } = self;
         let stages = [
@@ -126,13 +127,13 @@ async fn trace_minutes(timer: &PutTimer) -> Infallible {
     }
 }
 
-/// The median and the 99th percentile of a stage.
+/// Formats the median and the 99th percentile of a stage's latency.
 fn in_words((stage, times): &(String, Histogram)) -> String {
     let ms = |share| times.quantile(share).as_secs_f64() * 1e3;
     format!("{stage}={:.1}/{:.1}ms", ms(0.5), ms(0.99))
 }
 
-/// The upper bound and the count of each step that isn't empty.
+/// Formats the upper bound and the count of each non-empty histogram bucket.
 fn buckets_in_words(times: &Histogram) -> String {
     let buckets = times.buckets().map(|(end, count)| format!("{:.3}ms={count}", end.as_secs_f64() * 1e3));
     buckets.collect::<Vec<_>>().join(" ")

@@ -1,4 +1,5 @@
-//! Whether the round trips to the peers are short enough that a write may wait for another write's round trip.
+//! Decides whether the network latency to the peers is low enough to batch writes, which makes a write wait for an
+//! earlier write's round trip.
 
 use core::time::Duration;
 use std::sync::{Arc, Weak};
@@ -7,11 +8,11 @@ use blockraft_transport::Transport;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// Follows the longest round trip to a peer. Clones share their measurements.
+/// Tracks the longest round-trip time to any peer. Clones share their measurements.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PeerRoundTrip {
     transport: Option<Weak<dyn Transport>>,
-    /// The time of the last measurement, and whether the peers were near.
+    /// When the round-trip time was last measured, and whether it was short.
     last: Arc<Mutex<Option<(Instant, bool)>>>,
 }
 
@@ -20,7 +21,7 @@ impl PeerRoundTrip {
         Self { transport: Some(Arc::downgrade(transport)), last: Arc::default() }
     }
 
-    /// Whether all peers are near. A peer without a measured round trip counts as near.
+    /// Whether the round-trip time to every peer is short. Peers without a measurement are ignored.
     pub(crate) fn is_short(&self) -> bool {
         self.is_short_with(|| {
             let peers = self.transport.as_ref().and_then(Weak::upgrade).map(|transport| transport.peers());
@@ -42,10 +43,11 @@ impl PeerRoundTrip {
     }
 }
 
-/// Round trips within a data centre are shorter.
+/// A round-trip time below this threshold counts as short, as is typical within a data centre.
 const NEAR: Duration = Duration::from_millis(3);
 
-/// Peers that were near still count as near up to this round-trip time, since load lengthens round trips too.
+/// Once the round-trip time counts as short, it stays so up to this higher threshold, since load lengthens round trips
+/// too.
 const FAR: Duration = Duration::from_millis(20);
 
 /// The time between two measurements.

@@ -18,14 +18,14 @@ use crate::write::round_trip::PeerRoundTrip;
 #[derive(Debug)]
 pub(crate) struct WriteRoundPacer {
     peer_round_trip: PeerRoundTrip,
-    /// Changes when a round ends.
+    /// Decides when the next round may begin. Its watchers are notified when a round ends.
     schedule: watch::Sender<WriteRoundSchedule>,
-    /// The origin of the monotonic times.
+    /// The instant from which `MonotonicTime` values are measured.
     started: Instant,
     load_factor: usize,
 }
 
-/// A round under way, until dropped.
+/// A round of batched writes in progress. Dropping the guard ends the round.
 #[derive(Debug)]
 pub(crate) struct WriteRoundGuard {
     schedule: watch::Sender<WriteRoundSchedule>,
@@ -72,7 +72,8 @@ impl WriteRoundPacer {
                 () = sleep_until(until), if !gathered.is_empty() => {}
             }
         }
-        // Tokio's cooperative budget interrupts a task with many writes. The task's other writes join the same round.
+        // Yield a few times to collect stragglers: tokio's cooperative budget interrupts a task that submits many
+        // writes, and its remaining writes should join the same round.
         for _ in 0..YIELDS_MAX {
             if !(2..ITEMS_MAX).contains(&gathered.len()) {
                 break;
@@ -117,14 +118,14 @@ impl Drop for WriteRoundGuard {
     }
 }
 
-/// Lets callers proceed together, in rounds.
+/// Batches writes by releasing the waiting callers together, in rounds.
 #[derive(Clone, Debug)]
 pub(crate) struct WriteRounds {
     callers: mpsc::Sender<(usize, oneshot::Sender<Arc<WriteRoundGuard>>)>,
 }
 
 impl WriteRounds {
-    /// Starts a task that ends with the last clone.
+    /// Spawns the task that forms the rounds. It exits when the last clone of the result is dropped.
     pub(crate) fn start(peer_round_trip: PeerRoundTrip) -> Self {
         let (callers, mut queue) = mpsc::channel::<(usize, oneshot::Sender<Arc<WriteRoundGuard>>)>(ITEMS_MAX);
         runtime::spawn(async move {
@@ -142,7 +143,8 @@ impl WriteRounds {
         Self { callers }
     }
 
-    /// Waits for the next round, which lasts until all its callers have dropped it. `None` if the runtime is ending.
+    /// Waits for the next round of writes to begin. The round lasts until all its callers have dropped the returned
+    /// guard. Returns `None` if the runtime is shutting down.
     pub(crate) async fn join(&self, writes: usize) -> Option<Arc<WriteRoundGuard>> {
         let (caller, round) = oneshot::channel();
         self.callers.send((writes, caller)).await.ok()?;
@@ -150,7 +152,7 @@ impl WriteRounds {
     }
 }
 
-/// How often other tasks may add writes to a round that is due.
+/// The maximum number of times that a due round yields, so that other tasks can add writes to it.
 const YIELDS_MAX: usize = 4;
 
 /// The maximum number of items in a round.

@@ -60,8 +60,8 @@ impl Session {
     ///
     /// For a shorter wait, use a timeout.
     ///
-    /// Dropping the future leaves the outcome open until the next write of the session is done. By then the put has
-    /// happened or never will.
+    /// Dropping the future leaves the outcome undecided until the next write of the session is done. By then the put
+    /// has happened or never will.
     ///
     /// # Errors
     /// See [`WriteError`]. [`Unknown`](WriteError::Unknown) is returned only if the node stops, or the session expires,
@@ -87,7 +87,7 @@ impl Session {
         loop {
             match ask(begun.request_id()).await {
                 Err(WriteError::Unknown { reason }) => left_open = Some(reason),
-                // The last attempt certainly did nothing, but an earlier one may have succeeded.
+                // Keep retrying: this attempt certainly did nothing, but an earlier one may have succeeded.
                 Err(WriteError::NotProposed { .. }) if left_open.is_some() => {}
                 Err(error) => return Err(left_open.map_or(error, |reason| WriteError::Unknown { reason })),
                 Ok(written) => return Ok(written),

@@ -12,7 +12,7 @@ use tokio::sync::Notify;
 /// A session that the node opens at its first use, and again once the session is unusable.
 pub(crate) type OwnSession = tokio::sync::Mutex<Option<Arc<PendingSessionWrites>>>;
 
-/// The writes under way.
+/// Assigns request ids to a session's writes, and tracks the writes in flight.
 #[derive(Debug)]
 pub(crate) struct PendingSessionWrites {
     sequencer: Mutex<RequestSequencer>,
@@ -20,7 +20,7 @@ pub(crate) struct PendingSessionWrites {
     is_usable: AtomicBool,
 }
 
-/// A write under way; dropping the value gives up the write.
+/// A session write in flight. Dropping the value marks the write as finished or abandoned.
 #[derive(Debug)]
 pub(crate) struct PendingWrite<'a> {
     register: &'a PendingSessionWrites,
@@ -36,7 +36,8 @@ impl PendingSessionWrites {
         }
     }
 
-    /// Notes the error of a write. An unknown outcome may mean that the session refuses all further request ids.
+    /// Marks the session as unusable if `error` requires it. That includes an unknown outcome, after which the session
+    /// may refuse all further request ids.
     pub(crate) fn note(&self, error: &WriteError) {
         if matches!(error, WriteError::SessionExpired | WriteError::RequestIdTaken { .. } | WriteError::Unknown { .. })
         {
@@ -56,7 +57,7 @@ impl PendingSessionWrites {
     pub(crate) async fn begin(&self, writes: usize) -> PendingWrite<'_> {
         loop {
             let mut ended = pin!(self.ended.notified());
-            // Registered before the check, so that no write ends unnoticed in between.
+            // Register for the notification before checking, so that a write that ends in between isn't missed.
             ended.as_mut().enable();
             let sequence = self.request_ids().begin(writes as u64);
             if let Some(sequence) = sequence {

@@ -1,5 +1,5 @@
-//! Hashes received blocks in groups, away from latency-sensitive tasks. Only a short hash is done in the caller's task:
-//! always if it is very short, and otherwise if no other block would share the group.
+//! Hashes received blocks in groups, away from latency-sensitive tasks. Only small inputs are hashed in the caller's
+//! task: always if they are very small, and otherwise only if there is nothing to group them with.
 //!
 //! SIMD lanes hash a group faster than its blocks one by one. But no block waits for a full group: the next group
 //! gathers while the previous group is hashed, and so grows with the load.
@@ -32,7 +32,8 @@ pub struct HashVerifier {
 #[derive(Debug)]
 struct VerifierState {
     queue: Mutex<VerifyQueue>,
-    /// Threads that hash at once. With a thread for every core, groups would be single blocks.
+    /// The maximum number of threads that hash at once. It is half the cores, because with a thread for every core,
+    /// groups would shrink to single blocks.
     threads_max: usize,
     timer: Arc<PutTimer>,
 }
@@ -58,19 +59,20 @@ impl Default for HashVerifier {
 }
 
 impl HashVerifier {
-    /// A verifier independent of all others.
+    /// Creates a verifier with its own queue and timer.
     #[must_use]
     pub fn new() -> Self {
         Self::timed_by(Arc::default())
     }
 
-    /// A verifier that counts its times as the stage `hash`.
+    /// Creates a verifier that records its latencies in the `hash` stage of `timer`.
     pub(crate) fn timed_by(timer: Arc<PutTimer>) -> Self {
         let cores = runtime::cores();
         Self { shared: Arc::new(VerifierState { queue: Mutex::default(), threads_max: (cores / 2).max(1), timer }) }
     }
 
-    /// The blocks, or errors for bytes with another hash, in the order given; `None` if the runtime is shutting down.
+    /// Hashes each input, and returns the verified block or a mismatch error for each, in the order given. Returns
+    /// `None` if the runtime is shutting down.
     ///
     /// The queue has no limit of its own: callers hold the bytes anyway, and so limit its length. Cancellation leaves
     /// nothing behind.
@@ -119,7 +121,8 @@ impl VerifierState {
         }
     }
 
-    /// Takes waiting requests, up to as many blocks as are worth hashing together; `None` ends the thread.
+    /// Takes the next group of waiting requests, with as many blocks as are worth hashing together. Returns `None` if
+    /// the queue is empty, and the thread must then exit.
     fn next_group(&self) -> Option<Vec<VerifyRequest>> {
         let mut queue = self.queue();
         let mut group = Vec::new();
@@ -146,7 +149,8 @@ impl VerifierState {
 }
 
 impl VerifyQueue {
-    /// Records a request, and returns whether it is short and no other request would share its group.
+    /// Records the arrival of a request, and returns whether to hash it in the caller's task: it is small, and there is
+    /// nothing to group it with.
     fn is_isolated(&mut self, claimed: &[ClaimedBlock], now: Instant) -> bool {
         let is_quiet = self.asked_at.replace(now).is_none_or(|asked_at| now - asked_at >= ISOLATED_PAUSE);
         is_quiet && self.threads == 0 && bytes_of(claimed) <= ISOLATED_BYTES_MAX
@@ -157,21 +161,23 @@ fn bytes_of(claimed: &[ClaimedBlock]) -> usize {
     claimed.iter().map(|(_, bytes)| bytes.len()).sum()
 }
 
-/// Whether hashing is too short to be worth a switch to another thread.
+/// Whether the input is so quick to hash that a switch to another thread isn't worth it.
 fn is_quick(claimed: &[ClaimedBlock]) -> bool {
     let bytes = bytes_of(claimed);
     bytes < OFFLOAD_BYTES_MIN
         || bytes < APART_IN_HARDWARE_BYTES_MIN && claimed.iter().all(|(name, _)| name.hash_code().is_in_hardware())
 }
 
-/// From this length on, hashing in software takes about a tenth of a millisecond.
+/// The minimum input size that is hashed on another thread. Hashing this much in software takes about a tenth of a
+/// millisecond.
 const OFFLOAD_BYTES_MIN: usize = 16 << 10;
 
-/// The same threshold for hashing in hardware, large enough for a 256 KiB chunk and its envelope.
+/// Replaces `OFFLOAD_BYTES_MIN` if the CPU has instructions for the hash function. A 256 KiB chunk and its envelope
+/// stay below it.
 const APART_IN_HARDWARE_BYTES_MIN: usize = 272 << 10;
 
-/// After a pause this long, a request of at most this length is hashed in the caller's task. The two thread switches
-/// would take about as long as the hash.
+/// A request that arrives after an idle time of at least `ISOLATED_PAUSE`, and has at most `ISOLATED_BYTES_MAX` bytes,
+/// is hashed in the caller's task. The two thread switches would take about as long as the hash.
 const ISOLATED_PAUSE: Duration = Duration::from_millis(1);
 const ISOLATED_BYTES_MAX: usize = 32 << 10;
 

@@ -66,11 +66,11 @@ pub(crate) struct CommandCaller {
     outcome: oneshot::Sender<CommandOutcome>,
     /// The block that the command inlines, so that a leader needn't hash the bytes again.
     inlined: Option<Block>,
-    /// Lets a simulation tell equal commands apart.
+    /// The submitting task, by which a simulation tells identical commands apart.
     task: TaskId,
 }
 
-/// A command for the queue, and the receiver of its outcome. `block` is the block of a put.
+/// Builds the queue item for a command, and the receiver of its outcome. If the command is a put, `block` is its block.
 fn submission(request: Request, block: Option<&Block>) -> (QueuedWrite, oneshot::Receiver<CommandOutcome>) {
     let (command_outcome, receiver) = oneshot::channel();
     let inlines = matches!(request.command, AnyCommand::Basic(Command::Put { inline: Some(_), .. }));
@@ -94,11 +94,11 @@ pub(crate) struct CommandWriter {
     puts: Arc<Semaphore>,
     /// Cancelled once writes are refused.
     pub(crate) closing: CancellationToken,
-    /// The origin of the monotonic times.
+    /// The instant from which `MonotonicTime` values are measured.
     started: Instant,
     put_timer: Arc<PutTimer>,
     pub(crate) inlining: Arc<InliningPolicy>,
-    /// Lets small blocks share their transfers and syncs.
+    /// Batches the replication of small blocks, so that they share transfers and disk syncs.
     transfers: WriteRounds,
     pub(crate) late_puts: Arc<LatePuts>,
     pub(crate) fence: Arc<BucketFence>,
@@ -111,7 +111,7 @@ pub(crate) struct CommandWriter {
 struct PutRequest<'a> {
     block: &'a Block,
     reader: &'a BlockReader,
-    /// Notified once the put's command waits for an entry.
+    /// Notified once the put's command is queued for a log entry.
     queued: Option<&'a Notify>,
 }
 
@@ -122,7 +122,7 @@ struct WritePermit<'a> {
 }
 
 impl CommandWriter {
-    /// A writer, with the queue that [`batch_commands`] must serve.
+    /// Creates a writer, and the command queue that [`batch_commands`] must serve.
     pub(crate) fn new(
         limits: NodeLimits,
         driver: NodeDriver,
@@ -168,9 +168,9 @@ impl CommandWriter {
         self.perform(request_id, PutRequest { block: &block, reader, queued: None }).await
     }
 
-    /// Puts a block as `request_id`, and executes a command with the next request id. Usually both share an entry, but
-    /// the command may be applied without the put, or before it. The outer error is the put's, and ends the wait for
-    /// the command.
+    /// Puts a block under `request_id`, and executes `command` under the next request id. Usually both share a log
+    /// entry, but the command may be applied without the put, or before it. The outer error is the put's; after it, the
+    /// command's result is no longer awaited.
     pub(crate) async fn put_before(
         &self,
         reader: &BlockReader,
@@ -180,7 +180,8 @@ impl CommandWriter {
     ) -> Result<Result<CompletedWrite, WriteError>, WriteError> {
         let queued = Notify::new();
         let mut put = pin!(self.perform(Some(request_id), PutRequest { block: &block, reader, queued: Some(&queued) }));
-        // The command adds no load of its own, and the session's request ids limit the number of such commands.
+        // The command needs no write permit: it adds no load of its own, and the session's request ids limit the number
+        // of such commands.
         let next = self.run_without_permit(Some(request_id.plus(1)), command);
         tokio::select! {
             biased;
@@ -188,7 +189,8 @@ impl CommandWriter {
                 put?;
                 Ok(next.await)
             }
-            // The command would find a present block even after a failed put.
+            // Send the command along with the put only if the block is new. If the block is already in the catalog, the
+            // command would succeed even though the put failed.
             () = queued.notified(), if !reader.sees(block.multihash()) => Ok(tokio::try_join!(put, next.map(Ok))?.1),
         }
     }
@@ -219,7 +221,7 @@ impl CommandWriter {
         Ok((written, SessionId { opened: written.position.index, number }))
     }
 
-    /// Carries out a command without session or payload, and returns its number within the entry.
+    /// Executes a command that has no session and no payload. Also returns the command's index within its log entry.
     pub(crate) async fn command(&self, command: Command) -> Result<(Written, u32), WriteError> {
         let CompletedWrite { settled, number, .. } = self.run(command).await?;
         Ok((settled.into(), number))
@@ -276,13 +278,15 @@ impl CommandWriter {
         self.closing.cancelled().await;
     }
 
-    /// Whether puts through this node wait, or soon will.
+    /// Whether at least half of the write permits or of the byte budget is in use, so that puts through this node may
+    /// soon have to wait.
     pub(crate) fn is_busy(&self) -> bool {
         self.puts.available_permits() <= self.limits.puts_max / 2
             || self.put_bytes.available_permits() <= self.limits.put_bytes_max as usize / 2
     }
 
-    /// The length limit for inlined blocks, assuming that `puts` more puts and `bytes` more bytes are in flight.
+    /// The maximum size of a block that is inlined in the log under the current load, plus `puts` more puts and `bytes`
+    /// more bytes in flight.
     fn inline_bytes_max_beside(&self, puts: usize, bytes: usize) -> u32 {
         let puts = puts + self.limits.puts_max.saturating_sub(self.puts.available_permits());
         let bytes = bytes + (self.limits.put_bytes_max as usize).saturating_sub(self.put_bytes.available_permits());
@@ -300,7 +304,7 @@ impl CommandWriter {
         put: Option<PutRequest<'a>>,
     ) -> BoxFuture<'a, Result<CompletedWrite, WriteError>> {
         Box::pin(async move {
-            // Held until the write is over.
+            // These guards are held until the write has finished.
             let mut _permit = None;
             let mut _round = None;
             let mut _hold = None;
@@ -360,7 +364,8 @@ impl CommandWriter {
         };
         match present {
             Ok(Some(position)) => (BlockPresenceCheck::Present(position), self.view()),
-            // A put through the log doesn't need this node's disk.
+            // If the local disk is stalled, treat the block as absent: an ordinary put through the log doesn't need
+            // this node's disk.
             Err(error) if error.is_disk_stalled() => (BlockPresenceCheck::Absent, self.view()),
             Err(ReadError::NotConfirmed { .. }) => (BlockPresenceCheck::Nothing, self.view()),
             Err(ReadError::Stopping) => (BlockPresenceCheck::Nothing, self.stopping()),
@@ -383,13 +388,13 @@ impl CommandWriter {
         self.admit_puts(reader, 1, length).await
     }
 
-    /// Waits for capacity for `puts` puts, at most `puts_max`, with `bytes` in total.
+    /// Waits for a write permit that covers `puts` puts with `bytes` bytes in total. `puts` must not exceed `puts_max`.
     async fn admit_puts(&self, reader: &BlockReader, puts: u32, bytes: u32) -> Result<WritePermit<'_>, WriteError> {
         if reader.bucket.is_nearly_full() {
             Box::pin(self.closing.run_until_cancelled(reader.wait_for_space())).await;
         }
         let _permit = self.puts.acquire_many(puts).await.map_err(|_| WriteError::Stopping)?;
-        // A block longer than the whole budget takes all of it.
+        // Cap the charge, so that a block larger than the whole byte budget can still be admitted.
         let charge = bytes.clamp(1, self.limits.put_bytes_max);
         let _bytes = Some(self.put_bytes.acquire_many(charge).await.map_err(|_| WriteError::Stopping)?);
         Ok(WritePermit { _permit, _bytes })
@@ -465,10 +470,10 @@ impl CommandWriter {
         }
     }
 
-    /// Waits for another role, term or leader, or until the time of the next try.
+    /// Waits until the role, term or leader changes, or until `next_try`.
     async fn wait_for_news(&self, next_try: Instant) {
         let mut roles = self.driver.roles();
-        // Either way it is time to try again.
+        // Ignore the result: after either a change or the timeout, it is time to retry.
         drop(timeout_at(next_try, runtime::ordered(roles.changed())).await);
     }
 
@@ -480,7 +485,7 @@ impl CommandWriter {
         }
     }
 
-    /// The view after a channel has closed: only a stopping node closes its channels.
+    /// The node's state, marked as stopping. Used after a channel has closed, which happens only when the node stops.
     fn stopping(&self) -> NodeView {
         NodeView { is_stopping: true, ..self.view() }
     }
@@ -504,24 +509,24 @@ async fn check_copy(put: Option<PutRequest<'_>>) -> LocalCopyState {
     reader.check_copies(&[*block.multihash()]).await.pop().unwrap_or(LocalCopyState::Doubtful)
 }
 
-/// Puts whose payloads the data plane holds. Dropping the value, also by cancellation, closes the puts: a payload that
-/// no entry names is reclaimed after the grace period.
+/// Makes the data plane retain the payloads of some puts. Dropping the guard, including by cancellation, closes the
+/// puts; a payload that no log entry references is then reclaimed after the grace period.
 #[derive(Debug)]
 struct PayloadRetentionGuard<'a> {
     driver: &'a NodeDriver,
     ops: Range<u64>,
 }
 
-/// A put that waits for the data plane's report.
+/// A put that waits for the data plane to report whether its block reached a quorum.
 #[derive(Debug)]
 struct OpenPut<'a> {
     op: PutId,
-    /// Where the data plane's report arrives; `None` after the report, and if the driver has stopped.
+    /// Receives the data plane's replication result; `None` once it has been received, or if the driver has stopped.
     waiter: Option<PendingRequest<'a, PutId, Result<(), PutFailure>>>,
 }
 
 impl OpenPut<'_> {
-    /// Waits for the data plane's report; `None` if the node is stopping. Cancellation loses nothing.
+    /// Waits for the data plane's replication result; `None` if the node is stopping. Cancel-safe.
     async fn outcome(&mut self) -> Option<Result<(), PutFailure>> {
         let outcome = self.waiter.as_mut()?.response().await;
         self.waiter = None;
@@ -531,7 +536,8 @@ impl OpenPut<'_> {
 
 impl Drop for PayloadRetentionGuard<'_> {
     fn drop(&mut self) {
-        // A stopped driver holds no payload. A later put that needs the capacity queues behind this input.
+        // Ignore the error: a stopped driver retains no payloads. The loop needn't be woken either, because a later put
+        // that needs the capacity queues behind this input.
         let _ = self
             .driver
             .gate_quietly(InputBatch::each(self.ops.clone(), |op| ExchangeInput::PutClosed { op: PutId(op) }));
@@ -578,8 +584,8 @@ async fn propose_batches(
         }
         // Commands whose callers have given up are not carried out.
         gathered.retain(|submission| !submission.requester.outcome.is_closed());
-        // Refuse the writes here. Otherwise the leader would refuse the commands of the last restore point along with
-        // the writes in their batch.
+        // While the cluster is stopping, filter out ordinary writes here. Otherwise the leader would refuse the whole
+        // batch, including the commands of the final restore point.
         let passes = |submission: &QueuedWrite| stop_gate::passes(&submission.request);
         if gathered.iter().any(passes)
             && let Some(refusal) = proposer.refusal_before_stop()

@@ -15,29 +15,29 @@ use crate::client::swarm::SwarmOperation;
 /// A decoded request. Public only for the server, which must respond to each variant; may change in any release.
 #[derive(Debug)]
 pub enum AnyRequest {
-    /// About blocks, sessions, members or the status.
+    /// A request about blocks, sessions, members or the node's status.
     Basic(Request),
-    /// For the times of puts.
+    /// A request for the node's put latency histograms.
     PutTimes,
-    /// About pins, imports, references or garbage collection.
+    /// A request about pins, imports, references or garbage collection.
     Dag(DagRequest),
-    /// For the progress of slow puts.
+    /// A request for the progress of slow puts.
     PutProgress(PutProgressRequest),
-    /// About a dump.
+    /// A request of a backup, which reads a dump: the catalog and its blocks at one moment.
     Dump(DumpOperation),
-    /// About the node's health.
+    /// A request about the node's health.
     Inspection(InspectionRequest),
-    /// About the bucket.
+    /// A request about the cluster's bucket.
     Bucket(BucketOperation),
-    /// About the IPFS network.
+    /// A request about the IPFS network.
     Swarm(Box<SwarmOperation>),
 }
 
 impl AnyRequest {
-    /// Reads a frame from its two parts.
+    /// Decodes a request from the head and the tail of its frame.
     ///
     /// # Errors
-    /// The bytes are no request of this release.
+    /// The bytes aren't a request that this release understands.
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
         let (WireRequest { position, operation }, tail) = frame::decode_parts(FrameKind::ClientRequest, head, tail)?;
         let request = match operation {

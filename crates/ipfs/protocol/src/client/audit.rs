@@ -8,23 +8,25 @@ use blockraft_types::frames::bounded;
 use blockraft_types::{LogIndex, NodeId};
 use serde::{Deserialize, Serialize};
 
-/// What a comparison checks.
+/// What a catalog audit checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum CatalogAuditScope {
-    /// The digests; during an alarm, the holds too.
+    /// Compare the catalog digests. While an alarm is active, also check the blocks' holder counts, as with `Holds`.
     Digests,
-    /// The digests, and each member's holds against its pins and links.
+    /// Compare the catalog digests, and also check each member's holder counts, which protect blocks from GC, against
+    /// its pins and links.
     Holds,
-    /// Only the digests, so that an alarm ends although all members have the same wrong counts.
+    /// Compare only the catalog digests, so that an alarm is cleared even though all members have the same wrong holder
+    /// counts.
     AcceptCounts,
 }
 
-/// The latest comparison, as one node knows it.
+/// The state of the latest catalog audit, as seen by one node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct CatalogAudit {
-    /// The entry at which the catalogs are compared; 0 before the first comparison.
+    /// The log index at which the catalogs are compared; 0 before the first audit.
     pub index: LogIndex,
     /// The start of the comparison, in seconds since 1970.
     pub begun: u64,
@@ -33,21 +35,22 @@ pub struct CatalogAudit {
     pub members: Vec<(NodeId, AuditFinding)>,
     /// The problem that stops garbage collection, found by this comparison or an earlier one.
     pub alarm: Option<CatalogAlarm>,
-    /// Whether garbage collection already reflects `alarm`, or its absence. That takes a moment after a report.
+    /// Whether garbage collection has already been stopped or resumed to match `alarm`. That takes a moment after a
+    /// member's report.
     pub is_in_force: bool,
-    /// Whether the asked node is reading its catalog for a comparison.
+    /// Whether the responding node is currently reading its catalog for an audit.
     pub is_reading: bool,
-    /// How often a count of the asked node's catalog has underflowed since the node's start.
+    /// How many times a counter in the responding node's catalog has underflowed since the node started.
     pub underflows: u64,
 }
 
-/// One member's part in a comparison.
+/// One member's result in a catalog audit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum AuditFinding {
     /// The member hasn't reported.
     Awaited,
-    /// The member skipped the entry by installing a snapshot, or was restarted.
+    /// The member has no result, because it skipped the audit's log entry by installing a snapshot, or was restarted.
     Missed,
     /// The member couldn't read its catalog.
     Unreadable,
@@ -55,7 +58,8 @@ pub enum AuditFinding {
     Read {
         /// The digest of the catalog.
         digest: [u8; 16],
-        /// The contradictions among holds, pins and links; `None` without a recount.
+        /// The number of inconsistencies between the holder counts and the pins and links; `None` if the counts weren't
+        /// checked.
         faults: Option<u64>,
     },
 }
@@ -68,12 +72,12 @@ pub enum CatalogAlarm {
     Differs(#[serde(deserialize_with = "bounded::vec::<_, _, MEMBERS_MAX>")] Vec<NodeId>),
     /// The catalogs differ, and there is no way to tell which is right.
     Undecided,
-    /// All compared members have the same wrong counts.
+    /// All compared members have the same wrong holder counts.
     Miscounted,
 }
 
 impl CatalogAudit {
-    /// The number of members without a digest.
+    /// The number of members that haven't reported a catalog digest.
     #[must_use]
     pub fn uncompared(&self) -> usize {
         self.members.iter().filter(|(_, finding)| !matches!(finding, AuditFinding::Read { .. })).count()

@@ -10,9 +10,9 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum BucketOperation {
-    /// Only the status, after a read index.
+    /// Change nothing, and only return the status. The read is linearizable.
     Status,
-    /// Attach the bucket at this address, once every member has used it. Also cancels a detachment.
+    /// Attach the bucket at this address, once every member has verified its access to it. Also cancels a detachment.
     Attach(String),
     /// Start copying all blocks back to the members' disks. Done when the phase is [`BucketPhase::None`].
     Detach,
@@ -27,8 +27,8 @@ pub enum BucketOperation {
     /// complete. After a failure, the uploads stay paused until the request succeeds, or until [`Attach`](Self::Attach)
     /// cancels it.
     Move(String),
-    /// As [`Move`](Self::Move), after the loss of the bucket: the destination may be empty, or lack any object that can't
-    /// be read from the old bucket. Missing packs are marked as damaged. Also cancels a detachment.
+    /// As [`Move`](Self::Move), after the loss of the bucket: the destination may be empty, or may lack the objects
+    /// that can't be read from the old bucket. Missing packs are marked as damaged. Also cancels a detachment.
     MoveAcceptingLoss(String),
     /// As [`Adopt`](Self::Adopt), but fails if the old cluster saved a later state than the one that this cluster began
     /// with.
@@ -48,7 +48,7 @@ pub enum BucketPhase {
     Probing,
     /// The bucket is in use.
     Attached,
-    /// The members fetch all blocks back.
+    /// The members are copying all blocks from the bucket back to their disks.
     Detaching,
     /// A phase that only a later release knows.
     Unknown,
@@ -64,21 +64,21 @@ pub struct BucketStatus {
     /// The cluster's location in the object store: bucket and prefix. After a detachment, the last location; empty if
     /// there was none.
     pub folder: String,
-    /// The current members.
+    /// The bucket status of each current member.
     pub members: Vec<MemberBucketStatus>,
-    /// The blocks that are in no pack yet.
+    /// The number of blocks that aren't in a pack yet.
     pub backlog_blocks: u64,
-    /// The bytes of those blocks.
+    /// The total size of the blocks that aren't in a pack yet, in bytes.
     pub backlog_bytes: u64,
-    /// The blocks in packs.
+    /// The number of blocks in packs.
     pub cold_blocks: u64,
-    /// The bytes of those blocks.
+    /// The total size of the blocks in packs, in bytes.
     pub cold_bytes: u64,
     /// The number of packs.
     pub packs: u64,
     /// The bytes of all packs, including deleted blocks.
     pub pack_bytes: u64,
-    /// Packs that are missing or wrong, and still have blocks.
+    /// The number of packs that are missing or corrupt, and still contain live blocks.
     pub damaged_packs: u64,
     /// The number of checkpoints.
     pub checkpoints: u64,
@@ -86,29 +86,31 @@ pub struct BucketStatus {
     pub last_checkpoint: Option<u64>,
     /// Whether the cluster has changed since the newest checkpoint.
     pub has_changed: bool,
-    /// The number of the last request for a checkpoint. Later requests have greater numbers.
+    /// The sequence number of the latest checkpoint request. Later requests have greater numbers.
     pub checkpoint_wanted: u64,
-    /// The requests up to this number have their checkpoint.
+    /// All checkpoint requests up to this sequence number are complete.
     pub checkpoint_done: u64,
-    /// The number of the last request for a purge.
+    /// The sequence number of the latest purge request.
     pub purge_wanted: u64,
-    /// The purges up to this number are done.
+    /// All purge requests up to this sequence number are complete.
     pub purge_done: u64,
-    /// Whether objects from before a forced recovery or a takeover stay until they are [adopted](BucketOperation::Adopt).
+    /// Whether the bucket has objects from before a forced recovery or a takeover, which are kept until they are
+    /// [adopted](BucketOperation::Adopt).
     pub awaits_adoption: bool,
     /// The node's size limit for local blocks.
     pub local_bytes_max: Option<u64>,
     /// The approximate size of the node's local blocks in bytes; only known if there is a limit.
     pub local_bytes: Option<u64>,
-    /// The node's counters since its start.
+    /// The node's bucket traffic counters since it started.
     pub traffic: BucketTraffic,
     /// Whether puts through the node wait for uploads that are in progress.
     pub paces_puts: bool,
-    /// The bytes of the packed blocks without a copy on the node, at its last count; only known if there is no limit.
+    /// The total size of the packed blocks that have no local copy on the node, as last measured; only known if the
+    /// node has no size limit.
     pub lacking_bytes: Option<u64>,
-    /// The seconds since the oldest check of a pack; only known to a leader that scrubs.
+    /// The seconds since the least recently checked pack was checked; only known on a leader that scrubs packs.
     pub scrub_age: Option<u64>,
-    /// The node's setting for the seconds between two checks of a pack.
+    /// The node's configured interval between two checks of the same pack, in seconds.
     pub scrub_period: Option<u64>,
     /// The time of the newest restore point, in seconds since 1970.
     pub last_point: Option<u64>,
@@ -120,13 +122,14 @@ pub struct BucketStatus {
 pub struct MemberBucketStatus {
     /// The member.
     pub node: NodeId,
-    /// Whether the member has used the bucket; during a detachment, whether the member has all blocks.
+    /// Whether the member has verified its access to the bucket; during a detachment, whether the member has local
+    /// copies of all blocks.
     pub is_ready: bool,
-    /// The member's present failure.
+    /// The member's current problem with the bucket, if any.
     pub trouble: Option<String>,
 }
 
-/// A node's counters since its start.
+/// A node's counters of block reads and bucket requests since it started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct BucketTraffic {
@@ -134,7 +137,7 @@ pub struct BucketTraffic {
     pub reads: u64,
     /// Blocks that had no local copy, and were read from a pack.
     pub cold_reads: u64,
-    /// Cold reads that needed no request of their own.
+    /// Cold reads that were served from the cache, or shared another read's bucket request.
     pub cache_hits: u64,
     /// Cold reads that failed.
     pub failed_reads: u64,
@@ -144,7 +147,7 @@ pub struct BucketTraffic {
     pub gets: u64,
     /// Requests that write an object.
     pub puts: u64,
-    /// Listings, each of one or more requests.
+    /// Object listings. One listing may take several requests.
     pub lists: u64,
     /// Requests that delete an object.
     pub deletes: u64,
@@ -157,14 +160,14 @@ pub struct BucketTraffic {
 }
 
 impl MemberBucketStatus {
-    /// The view of `node`.
+    /// Creates the bucket status of the member `node`.
     #[must_use]
     pub const fn new(node: NodeId, is_ready: bool, failure: Option<String>) -> Self {
         Self { node, is_ready, trouble: failure }
     }
 }
 
-/// A status on the wire.
+/// The wire format of a `BucketStatus`.
 #[derive(Serialize, Deserialize)]
 struct WireStatus {
     cluster: ExtensibleFields,
@@ -173,7 +176,8 @@ struct WireStatus {
     members: Vec<ExtensibleFields>,
 }
 
-/// The fields of a struct. A later release appends numbers and texts, which this release skips.
+/// A struct's fields in an extensible wire format. A later release can append numbers and strings, which this release
+/// ignores.
 #[derive(Serialize, Deserialize)]
 struct ExtensibleFields {
     #[serde(deserialize_with = "bounded::vec::<_, _, FIELDS_MAX>")]
@@ -303,7 +307,7 @@ impl BucketTraffic {
     }
 }
 
-/// The phases by their numbers on the wire.
+/// The bucket phases, indexed by their number on the wire.
 const PHASES: [BucketPhase; 4] =
     [BucketPhase::None, BucketPhase::Probing, BucketPhase::Attached, BucketPhase::Detaching];
 

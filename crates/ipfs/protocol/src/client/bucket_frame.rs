@@ -1,4 +1,4 @@
-//! The frames of [`BucketOperation`] and [`BucketResult`].
+//! Encodes and decodes [`BucketOperation`] and [`BucketResult`] as frames.
 
 use blockraft_types::Position;
 use blockraft_types::frames::frame::{self, DecodeError, EncodeError, Frame};
@@ -11,10 +11,10 @@ use crate::client::request::{WireOperation, WireRequest};
 use crate::client::response::{WireResponse, WireResult};
 
 impl BucketOperation {
-    /// Writes a frame.
+    /// Encodes this request as a frame.
     ///
     /// # Errors
-    /// The address has more than 4,096 bytes.
+    /// Fails if the bucket address is longer than 4,096 bytes.
     pub fn encode(&self) -> Result<Frame, EncodeError> {
         if let Self::Attach(address) | Self::Move(address) | Self::MoveAcceptingLoss(address) = self {
             frame::at_most("bytes of an address", address.len(), ADDRESS_BYTES_MAX)?;
@@ -23,10 +23,10 @@ impl BucketOperation {
         frame::encode(FrameKind::ClientRequest, &request, Vec::new())
     }
 
-    /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
+    /// Decodes a bucket request from a frame received in two parts; see [`decode_parts`](frame::decode_parts).
     ///
     /// # Errors
-    /// The frame has other content.
+    /// Fails if the frame isn't a valid bucket request.
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
         match frame::decode_parts(FrameKind::ClientRequest, head, tail)? {
             (WireRequest { operation: WireOperation::Bucket(operation), .. }, tail) if tail.is_empty() => Ok(operation),
@@ -36,19 +36,20 @@ impl BucketOperation {
 }
 
 impl BucketResult {
-    /// Writes a frame.
+    /// Encodes this response as a frame.
     ///
     /// # Errors
-    /// More bytes than a frame may hold.
+    /// Fails if the response exceeds the frame size limit.
     pub fn encode(self) -> Result<Frame, EncodeError> {
         let response = WireResponse::Answered { position: Position::ZERO, answer: WireResult::Bucket(self) };
         frame::encode(FrameKind::ClientResponse, &response, Vec::new())
     }
 
-    /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
+    /// Decodes a bucket response from a frame received in two parts; see [`decode_parts`](frame::decode_parts).
     ///
     /// # Errors
-    /// The frame has other content, such as a refusal, which [`Response`](crate::client::Response) reads.
+    /// Fails if the frame isn't a valid bucket response. Decode a refusal with [`Response`](crate::client::Response)
+    /// instead.
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
         match frame::decode_parts(FrameKind::ClientResponse, head, tail)? {
             (WireResponse::Answered { answer: WireResult::Bucket(result), .. }, tail) if tail.is_empty() => Ok(result),
@@ -57,7 +58,8 @@ impl BucketResult {
     }
 }
 
-/// Nodes have a lower limit, and explain it.
+/// The maximum length of a bucket address in a request, in bytes. Nodes enforce a lower limit, with a helpful error
+/// message.
 const ADDRESS_BYTES_MAX: usize = 4_096;
 
 #[cfg(test)]

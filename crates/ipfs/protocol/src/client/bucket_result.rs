@@ -12,7 +12,7 @@ use crate::client::inspection::{CAUSE_BYTES_MAX, shortened};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum BucketResult {
-    /// The request was carried out.
+    /// The request succeeded. Contains the bucket's status.
     Status(Box<BucketStatus>),
     /// Why the request failed; see [`failed`](Self::failed).
     Failed(#[serde(deserialize_with = "bounded::text::<_, CAUSE_BYTES_MAX>")] String),
@@ -21,13 +21,13 @@ pub enum BucketResult {
 }
 
 impl BucketResult {
-    /// A failure, with as much of `cause` as fits.
+    /// Creates a `Failed` response, truncating `cause` to the length limit.
     #[must_use]
     pub fn failed(cause: &str) -> Self {
         Self::Failed(shortened(cause))
     }
 
-    /// An unknown outcome, with as much of `cause` as fits.
+    /// Creates an `Unknown` response, truncating `cause` to the length limit.
     #[must_use]
     pub fn unknown(cause: &str) -> Self {
         Self::Unknown(shortened(cause))

@@ -1,4 +1,4 @@
-//! CIDs as bytes in a header; for `#[serde(with = …)]`.
+//! Serializes CIDs in frame headers in their binary form. Use with `#[serde(with = …)]`.
 
 use core::fmt;
 

@@ -12,27 +12,29 @@ pub struct ClusterTime {
 }
 
 impl ClusterTime {
-    /// `latest` is later than `now` only if the clocks split evenly, so that either time may be right.
+    /// Creates a cluster time. `latest` is later than `now` only if the voters' clocks are evenly split between two
+    /// times, so that either may be right.
     #[doc(hidden)]
     #[must_use]
     pub const fn new(now: u64, latest: u64) -> Self {
         Self { now, latest }
     }
 
-    /// The time of a single clock, given as the time since 1970.
+    /// Creates a cluster time from a single clock's reading, given as the time since 1970.
     #[doc(hidden)]
     #[must_use]
     pub fn of_clock(time: Duration) -> Self {
         Self::new(milliseconds(time), milliseconds(time))
     }
 
-    /// The current time.
+    /// The current time, in milliseconds since 1970.
     #[must_use]
     pub const fn now(self) -> u64 {
         self.now
     }
 
-    /// The expiry for a pin that must last for `lifetime`. If the clocks split evenly, it counts from the later time.
+    /// Returns the expiry time for a pin that must last for `lifetime`. If the voters' clocks are evenly split between
+    /// two times, the later one is used.
     #[must_use]
     pub fn expiry_after(self, lifetime: Duration) -> u64 {
         self.latest.saturating_add(milliseconds(lifetime))

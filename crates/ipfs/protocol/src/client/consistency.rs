@@ -7,10 +7,10 @@ use serde::{Deserialize, Serialize};
 pub enum Consistency {
     /// The node's local state, which may be stale.
     Local,
-    /// "Absent" is confirmed by a quorum. "Present" may be stale, but only by missing a delete, and is never older than
-    /// what the client has already seen.
+    /// A response that a block is absent is confirmed by a quorum. A response that it is present may miss a recent
+    /// delete, but is never older than what the client has already seen.
     #[default]
     Confirmed,
-    /// Confirmed by a quorum, always.
+    /// Every response is confirmed by a quorum, whether the block is present or absent.
     Linearizable,
 }

@@ -17,46 +17,46 @@ use crate::client::reference::{
 
 /// A request about a DAG, or about references to DAGs.
 ///
-/// After an unknown outcome, a removal of blocks must not be repeated automatically: a late execution would undo changes
-/// made in between.
+/// Don't automatically retry a request that deletes blocks if its outcome is unknown: a late execution would undo
+/// changes made in between.
 ///
 /// The `Retired…` variants made changes outside a session. They keep their positions and fields, so that a node can
 /// recognise them and tell the client to upgrade.
 ///
-/// The order of the variants belongs to the protocol: new variants come last.
+/// The order of the variants is part of the wire format: add new variants at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum DagOperation {
-    /// Retired: open an import.
+    /// No longer supported: open an import outside a session.
     RetiredOpenImport,
-    /// Keep an import open for another lease.
+    /// Renew an import's lease, so that the import stays open.
     KeepImport {
-        /// The import.
+        /// The id of the import to renew.
         import: ImportId,
     },
-    /// Retired: end an import.
+    /// No longer supported: end an import outside a session.
     RetiredEndImport(ImportId),
-    /// Retired: add a pin.
+    /// No longer supported: add a pin outside a session.
     RetiredPin(DagNodeId, PinExtent),
-    /// Retired: remove a pin.
+    /// No longer supported: remove a pin outside a session.
     RetiredUnpin(DagNodeId, PinExtent),
     /// List pins, in the order of their roots' multihashes.
     Pins {
-        /// The `next` of the page before; `None` for the first page.
+        /// The pagination cursor: `next` from the previous page, or `None` for the first page.
         after: Option<Multihash>,
     },
-    /// Collect unpinned blocks, or count them.
+    /// Garbage-collect one page of unpinned blocks, or only count them.
     Collect {
-        /// The `next` of the page before; `None` for the first page.
+        /// The pagination cursor: `next` from the previous page, or `None` for the first page.
         after: Option<Multihash>,
-        /// The maximum number of blocks on the page; the node may take fewer.
+        /// The maximum number of blocks to process for this page; the node may process fewer.
         limit: u32,
         /// Whether the blocks are deleted or only counted.
         purpose: GcRunMode,
     },
     /// Read a reference.
     Reference {
-        /// The name, at most [`NAME_BYTES_MAX`] bytes.
+        /// The reference's name, at most [`NAME_BYTES_MAX`] bytes.
         #[serde(deserialize_with = "bounded::text::<_, NAME_BYTES_MAX>")]
         name: String,
         /// How recent the response must be.
@@ -67,78 +67,80 @@ pub enum DagOperation {
         /// The name prefix, at most [`NAME_BYTES_MAX`] bytes.
         #[serde(deserialize_with = "bounded::text::<_, NAME_BYTES_MAX>")]
         prefix: String,
-        /// The `next` of the page before; `None` for the first page.
+        /// The pagination cursor: `next` from the previous page, or `None` for the first page.
         after: Option<String>,
         /// The maximum number of references on the page; the node may list fewer.
         limit: u32,
         /// How recent the response must be.
         consistency: Consistency,
     },
-    /// Retired: change a reference.
+    /// No longer supported: change a reference outside a session.
     RetiredChangeReference(ReferenceChange),
-    /// Retired: publish an import under a reference.
+    /// No longer supported: publish an import under a reference, outside a session.
     RetiredPublish(ImportId, ReferenceChange),
-    /// Retired: add a named pin.
+    /// No longer supported: add a named pin outside a session.
     RetiredPinNamed(DagNodeId, PinExtent, String),
-    /// Retired: remove pins by name.
+    /// No longer supported: remove pins by name outside a session.
     RetiredUnpinNamed(DagNodeId, PinExtent, Option<String>),
-    /// List the pins that have names or lack blocks, the oldest first.
+    /// List the pins that are named or incomplete, oldest first.
     NamedPins {
-        /// The `next` of the page before; `None` for the first page.
+        /// The pagination cursor: `next` from the previous page, or `None` for the first page.
         after: Option<PinId>,
     },
     /// Count unpinned blocks, and those that continuous GC would delete.
     Survey {
-        /// The `next` of the page before; `None` for the first page.
+        /// The pagination cursor: `next` from the previous page, or `None` for the first page.
         after: Option<Multihash>,
-        /// The maximum number of blocks on the page; the node may take fewer.
+        /// The maximum number of blocks to process for this page; the node may process fewer.
         limit: u32,
     },
-    /// List the pins that cover a block.
+    /// List the pins that protect a block from garbage collection.
     Cover {
-        /// The block.
+        /// The multihash of the block to look up.
         multihash: Multihash,
-        /// The `next` of the page before; `None` for the first page.
+        /// The pagination cursor: `next` from the previous page, or `None` for the first page.
         after: Option<PinId>,
     },
-    /// Retired: add a pin with notes.
+    /// No longer supported: add a pin with metadata outside a session.
     RetiredPinNoted(
         DagNodeId,
         PinExtent,
         String,
         #[serde(deserialize_with = "bounded::vec::<_, _, NOTES_MAX>")] Vec<PinMetadataEntry>,
     ),
-    /// Carry out a change once.
+    /// Apply a change within a client session, so that retries with the same request id take effect only once.
     InSession {
-        /// The request id.
+        /// The request id, by which the cluster recognizes a retry.
         turn: RequestId,
-        /// The change.
+        /// The change to apply.
         change: Box<DagChange>,
     },
     /// List the open imports.
     Imports,
-    /// Collect a page of unpinned blocks, and count the spared ones.
+    /// Garbage-collect one page of unpinned blocks, and count those that can't be deleted yet.
     Sweep {
-        /// The `next` of the page before; `None` for the first page.
+        /// The pagination cursor: `next` from the previous page, or `None` for the first page.
         after: Option<Multihash>,
     },
     /// List owners, in the order of their names. An empty page is the last.
     Owners {
-        /// The last name of the page before; `None` for the first page.
+        /// The pagination cursor: the last owner name on the previous page, or `None` for the first page.
         after: Option<String>,
     },
     /// Search the pins of an owner, or all pins.
     SearchPins(PinSearch, Option<String>),
-    /// Read how many versions the reference with this name keeps.
+    /// Read how many versions of the named reference stay pinned.
     KeptVersions(#[serde(deserialize_with = "bounded::text::<_, NAME_BYTES_MAX>")] String),
-    /// Read the garbage of at most [`OWNERS_MAX`] owners.
+    /// Read the size of each named owner's garbage: the blocks left behind by its failed uploads and former pins. At
+    /// most [`OWNERS_MAX`] owners.
     OwnerGarbage(#[serde(deserialize_with = "bounded::vec::<_, _, OWNERS_MAX>")] Vec<String>),
-    /// Wait until the cluster has version 9. The response is `ReferenceChanged`. Clients of release 0.7.0 send this.
+    /// Require cluster version 9, which supports stored denylists. The response is `ReferenceChanged`. Clients of
+    /// release 0.7.0 send this before they store a denylist.
     RequireDenylistsVersion,
 }
 
 impl DagOperation {
-    /// Whether nodes no longer carry out this request.
+    /// Whether this is one of the `Retired…` requests, which nodes no longer support.
     #[must_use]
     pub const fn is_retired(&self) -> bool {
         matches!(
@@ -156,12 +158,12 @@ impl DagOperation {
     }
 }
 
-/// A block, read under one codec, as a CID names it.
+/// Identifies a DAG node by the two parts of its CID that matter: the block's multihash and the codec.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct DagNodeId {
-    /// The name of the block.
+    /// The multihash of the block.
     pub multihash: Multihash,
-    /// The codec.
+    /// The codec with which the block is decoded.
     pub codec: Codec,
 }
 
@@ -174,59 +176,60 @@ pub enum GcRunMode {
     Remove,
 }
 
-/// When a node collects blocks.
+/// When a node runs garbage collection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum GcMode {
     /// Only on demand.
     Off,
-    /// All the time, while the node leads.
+    /// Continuously, while the node is the leader.
     Continuous,
 }
 
-/// The unpinned blocks on a page, and the settings of the node that counted them.
+/// Totals for one page of unpinned blocks, and the GC settings of the node that counted them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnpinnedBlockSummary {
     /// The number of unpinned blocks.
     pub blocks: u64,
-    /// The length of these blocks in bytes.
+    /// The total size of the unpinned blocks, in bytes.
     pub bytes: u64,
     /// The number of unpinned blocks that are old enough for continuous GC.
     pub old_blocks: u64,
-    /// The length of the old blocks in bytes.
+    /// The total size of the blocks counted in `old_blocks`, in bytes.
     pub old_bytes: u64,
-    /// The `after` for the next page; `None` at the end.
+    /// The cursor to pass as `after` for the next page; `None` on the last page.
     pub next: Option<Multihash>,
-    /// When the node collects blocks.
+    /// When the node runs garbage collection.
     pub mode: GcMode,
-    /// The age in seconds from which on a block counts as old.
+    /// The GC grace period: the minimum age, in seconds, at which continuous GC may delete an unpinned block.
     pub grace_seconds: u64,
-    /// For how many seconds the node has counted ages. No older block is known.
+    /// How long the node has been tracking the age of blocks, in seconds. No block is known to be older than this.
     pub known_seconds: u64,
 }
 
 /// The response to a [`DagOperation`].
 ///
-/// The order of the variants belongs to the protocol: new variants come last.
+/// The order of the variants is part of the wire format: add new variants at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum DagResult {
     /// The import is open.
     ImportOpened {
-        /// The name of the import.
+        /// The id of the new import.
         import: ImportId,
     },
     /// Too many imports are open.
     ImportsFull,
     /// The import was renewed, or ended.
     ImportFound,
-    /// The import had expired before: blocks that it found may be gone.
+    /// The import has already expired, so blocks that it relied on may have been garbage-collected.
     ImportExpired,
     /// The pin is set.
     Pinned {
-        /// Whether the pin was set before.
+        /// Whether the pin already existed.
         already: bool,
     },
-    /// The node has read links until the request timeout. Repeating the request continues from there.
+    /// The pin isn't set yet: the request timed out while the node was walking the DAG. Repeat the request to resume
+    /// the walk.
     PinGoesOn,
     /// Blocks of the DAG are absent, so no block was pinned.
     PinIncomplete {
@@ -236,11 +239,11 @@ pub enum DagResult {
     },
     /// The pin can't be set.
     PinRefused {
-        /// The reason, as a sentence for people; at most [`REASON_BYTES_MAX`] bytes.
+        /// A human-readable reason; at most [`REASON_BYTES_MAX`] bytes.
         #[serde(deserialize_with = "bounded::text::<_, REASON_BYTES_MAX>")]
         reason: String,
     },
-    /// Never sent; keeps the positions of the later variants.
+    /// Never sent. This placeholder preserves the wire numbers of the variants after it.
     #[doc(hidden)]
     RetiredUnpinned,
     /// A page of pins. It may be empty although further pages follow.
@@ -248,23 +251,24 @@ pub enum DagResult {
         /// The pins; at most [`PINS_MAX`].
         #[serde(deserialize_with = "bounded::vec::<_, _, PINS_MAX>")]
         pins: Vec<Pin>,
-        /// The `after` for the next page; `None` at the end.
+        /// The cursor to pass as `after` for the next page; `None` on the last page.
         next: Option<Multihash>,
     },
-    /// A page of unpinned blocks was collected, or counted.
+    /// One page of unpinned blocks was garbage-collected, or only counted.
     Collected {
-        /// How many blocks.
+        /// The number of blocks deleted or counted.
         blocks: u64,
-        /// The length of the blocks in bytes.
+        /// The total size of the blocks deleted or counted, in bytes.
         bytes: u64,
-        /// The `after` for the next page; `None` at the end.
+        /// The cursor to pass as `after` for the next page; `None` on the last page.
         next: Option<Multihash>,
     },
-    /// An import is open that may need any block, or a DAG is being pinned, so nothing is collected.
+    /// Garbage collection is paused, so nothing was deleted: an open import may need any block, or a DAG is being
+    /// pinned.
     HeldByImport,
     /// The reference, if it exists.
     Reference {
-        /// The reference.
+        /// The reference and its history; `None` if it doesn't exist.
         reference: Option<Reference>,
     },
     /// A page of references.
@@ -272,16 +276,16 @@ pub enum DagResult {
         /// The references; at most [`REFERENCES_MAX`].
         #[serde(deserialize_with = "bounded::vec::<_, _, REFERENCES_MAX>")]
         references: Vec<ListedReference>,
-        /// The `after` for the next page; `None` at the end.
+        /// The cursor to pass as `after` for the next page; `None` on the last page.
         next: Option<String>,
     },
     /// The reference was changed.
     ReferenceChanged,
-    /// The reference is not as expected, and was not changed.
+    /// The reference was not changed, because its current CID isn't the expected one.
     ReferenceDiffers,
     /// Nothing was done: a member must first be upgraded or connected.
     MemberTooOld {
-        /// The member.
+        /// The member that must be upgraded or connected.
         node: NodeId,
     },
     /// A page of pins with names. It may be empty although further pages follow.
@@ -289,48 +293,49 @@ pub enum DagResult {
         /// The pins; at most [`NAMED_PINS_MAX`].
         #[serde(deserialize_with = "bounded::vec::<_, _, NAMED_PINS_MAX>")]
         pins: Vec<NamedPin>,
-        /// The `after` for the next page; `None` at the end.
+        /// The cursor to pass as `after` for the next page; `None` on the last page.
         next: Option<PinId>,
     },
     /// A page of unpinned blocks was counted.
     Surveyed(UnpinnedBlockSummary),
-    /// A page of the pins that cover a block.
+    /// A page of the pins that protect a block from garbage collection.
     Cover {
         /// The pins; at most [`COVER_MAX`].
         #[serde(deserialize_with = "bounded::vec::<_, _, COVER_MAX>")]
         pins: Vec<CoveringPin>,
-        /// The number of further pins whose roots only a walk can name. Counted only if one page has all pins.
+        /// The number of additional pins that protect the block, but whose roots could only be identified by walking
+        /// their DAGs. Counted only if all pins fit on one page.
         untraced: u64,
-        /// The `after` for the next page; `None` at the end.
+        /// The cursor to pass as `after` for the next page; `None` on the last page.
         next: Option<PinId>,
     },
     /// The selected pins don't exist any more.
     PinsRemoved {
-        /// The widest extent among the pins; `None` if there was no such pin.
+        /// `Recursive` if any removed pin was recursive, otherwise `Direct`; `None` if no pin matched.
         widest: Option<PinExtent>,
     },
     /// The open imports, the oldest first.
     Imports(#[serde(deserialize_with = "bounded::vec::<_, _, IMPORTS_MAX>")] Vec<OpenImport>),
-    /// A page of unpinned blocks was collected.
+    /// One page of unpinned blocks was garbage-collected.
     Swept(GcPageResult),
     /// A page of owners.
     Owners(#[serde(deserialize_with = "bounded::vec::<_, _, OWNERS_MAX>")] Vec<ListedOwner>),
-    /// The owner was made, changed or removed.
+    /// The owner was created, updated or removed.
     OwnerChanged,
     /// The owner doesn't exist.
     OwnerAbsent,
-    /// The selected pins of one owner, or without an owner, don't exist any more.
+    /// The result of a pin removal that was limited to one owner's pins, or to pins without an owner.
     OwnPinsRemoved(OwnerRemovalOutcome),
-    /// A page of a search among pins.
+    /// A page of pin search results.
     PinRows(PinRows),
-    /// The versions that a reference keeps.
+    /// How many versions of the reference stay pinned.
     KeptVersions(VersionRetention),
-    /// The pin has the new expiry.
+    /// The pin was updated, if it exists.
     ExpirySet {
-        /// Whether there is such a pin.
+        /// Whether the pin exists.
         existed: bool,
     },
-    /// The bytes of each owner's garbage, in the order of the request.
+    /// The size of each owner's garbage in bytes, in the order of the names in the request.
     OwnerGarbage(#[serde(deserialize_with = "bounded::vec::<_, _, OWNERS_MAX>")] Vec<u64>),
 }
 
@@ -340,82 +345,84 @@ pub enum DagResult {
 pub struct GcPageResult {
     /// The number of removed blocks.
     pub blocks: u64,
-    /// The length of the removed blocks in bytes.
+    /// The total size of the removed blocks, in bytes.
     pub bytes: u64,
-    /// The number of blocks that had no pin and stay: an open import may need them, or they were just put or pinned.
+    /// The number of unpinned blocks that were not deleted, because an open import may need them, or they were just put
+    /// or pinned.
     pub spared_blocks: u64,
-    /// The length of the spared blocks in bytes.
+    /// The total size of the blocks counted in `spared_blocks`, in bytes.
     pub spared_bytes: u64,
-    /// The `after` for the next page; `None` at the end.
+    /// The cursor to pass as `after` for the next page; `None` on the last page.
     pub next: Option<Multihash>,
 }
 
-/// A pin.
+/// A pin, identified by its root and by whether it is direct or recursive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Pin {
-    /// The root.
+    /// The root of the pinned DAG.
     pub root: DagNodeId,
-    /// How much the pin covers.
+    /// Whether the pin is direct or recursive.
     pub extent: PinExtent,
 }
 
-/// A pin with a name, or a pin that lacks blocks.
+/// A pin that is named or incomplete.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NamedPin {
-    /// The root.
+    /// The root of the pinned DAG.
     pub root: DagNodeId,
-    /// How much the pin covers.
+    /// Whether the pin is direct or recursive.
     pub extent: PinExtent,
     /// The name; empty for a pin without a name.
     #[serde(deserialize_with = "bounded::text::<_, NAME_BYTES_MAX>")]
     pub name: String,
-    /// Whether the pin covers all its blocks. Blocks that aren't covered yet may be absent or collected.
+    /// Whether the pin protects all blocks of its DAG. Until then, the remaining blocks may be absent or be
+    /// garbage-collected.
     pub is_complete: bool,
 }
 
-/// A pin that covers a block.
+/// A pin that protects a given block from garbage collection.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CoveringPin {
     /// The pin.
     pub pin: NamedPin,
-    /// The metadata; at most [`NOTES_MAX`] notes.
+    /// The pin's metadata; at most [`NOTES_MAX`] key-value pairs.
     #[serde(deserialize_with = "bounded::vec::<_, _, NOTES_MAX>")]
     pub notes: Vec<PinMetadataEntry>,
-    /// The pin's progress; `None` for a pin that was set at once.
+    /// The pin's progress; `None` for a pin that was set in a single step.
     pub progress: Option<PinProgress>,
 }
 
-/// The progress of a pin.
+/// How much of its DAG a pin protects so far.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PinProgress {
-    /// The number of covered blocks.
+    /// The number of blocks that the pin protects so far.
     pub blocks: u64,
-    /// The length of these blocks in bytes.
+    /// The total size of the protected blocks, in bytes.
     pub bytes: u64,
-    /// The number of known blocks that the pin has yet to cover.
+    /// The number of blocks that are known to be in the DAG, but aren't protected by the pin yet.
     pub wanted: u64,
 }
 
 /// The id of a pin, which is also its position in the listing of named pins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct PinId {
-    /// The entry of the log that opened the pin.
+    /// The index of the log entry that created the pin.
     pub opened: LogIndex,
-    /// The position of the command in the entry, counted from 0.
+    /// The zero-based position of the pin's command within that log entry.
     pub number: u32,
 }
 
 /// The maximum number of pins with names in a response.
 pub const NAMED_PINS_MAX: usize = 100;
 
-/// The maximum number of pins in a response about one block.
+/// The maximum number of pins in one response to `DagOperation::Cover`.
 pub const COVER_MAX: usize = 64;
 
-/// The maximum number of absent blocks that a response names.
+/// The maximum number of missing blocks listed in a `PinIncomplete` response.
 pub const MISSING_MAX: usize = 500;
 
 /// The maximum number of pins in a response.
 pub const PINS_MAX: usize = 500;
 
-/// The longest reason, in bytes.
+/// The maximum length of the reason in a `PinRefused` response, in bytes.
 pub const REASON_BYTES_MAX: usize = 1_024;

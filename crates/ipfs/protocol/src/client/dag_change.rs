@@ -1,4 +1,5 @@
-//! Changes of pins, imports and references that a session carries out once.
+//! Changes to pins, imports and references. They are sent within a client session, so that retries take effect only
+//! once.
 
 use blockraft_blocks::Cid;
 use blockraft_types::ImportId;
@@ -12,7 +13,7 @@ use crate::client::reference::ReferenceChange;
 
 /// A change that may be repeated with the same request id, at any node.
 ///
-/// The order of the variants belongs to the protocol: new variants come last.
+/// The order of the variants is part of the wire format: add new variants at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum DagChange {
@@ -32,13 +33,13 @@ pub enum DagChange {
     AddPinWith(#[serde(with = "cid_bytes")] Cid, PinOptions, PinOwnerAndLifetime),
     /// Remove pins of this owner, or pins without an owner.
     RemovePinsOf(#[serde(with = "cid_bytes")] Cid, UnpinOptions, Option<String>),
-    /// Make an owner, or change its rights.
+    /// Create an owner, or update its quota and permissions.
     SetOwner(String, OwnerUpdate),
     /// Remove an owner that has neither pins nor uploads.
     RemoveOwner(String),
     /// Set the expiry of an existing pin to the one in the `PinOwnerAndLifetime`.
     SetExpiry(#[serde(with = "cid_bytes")] Cid, PinOptions, PinOwnerAndLifetime),
-    /// Set how many versions the reference with this name keeps.
+    /// Set how many versions of the named reference stay pinned.
     KeepVersions(String, u8),
     /// Change a pin of this owner, or a pin without an owner, in place. The response is that of
     /// [`SetExpiry`](Self::SetExpiry).

@@ -1,4 +1,4 @@
-//! The frames of [`DagOperation`] and [`DagResult`].
+//! Encodes and decodes [`DagOperation`] and [`DagResult`] as frames.
 
 use blockraft_types::Position;
 use blockraft_types::frames::frame::{self, DecodeError, EncodeError, Frame};
@@ -21,7 +21,7 @@ use crate::client::response::{WireResponse, WireResult};
 /// A request about a DAG.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DagRequest {
-    /// The highest position in any response to the client; [`Position::ZERO`] before the first response.
+    /// The highest log position that the client has seen in any response; [`Position::ZERO`] before the first response.
     pub position: Position,
     /// The requested operation.
     pub operation: DagOperation,
@@ -32,7 +32,7 @@ pub struct DagRequest {
 pub enum DagResponse {
     /// The request was carried out.
     Success {
-        /// The position at which the response is true.
+        /// The log position of the state that the response reflects.
         position: Position,
         /// The result.
         result: DagResult,
@@ -42,10 +42,10 @@ pub enum DagResponse {
 }
 
 impl DagRequest {
-    /// Writes a frame.
+    /// Encodes this request as a frame.
     ///
     /// # Errors
-    /// A longer name than a reference may have.
+    /// Fails if a name or a pin's metadata exceeds its size limit.
     pub fn encode(&self) -> Result<Frame, EncodeError> {
         let name_bytes = match &self.operation {
             DagOperation::Reference { name, .. } => name.len(),
@@ -78,10 +78,10 @@ impl DagRequest {
         frame::encode(FrameKind::ClientRequest, &WireRequest { position: self.position, operation }, Vec::new())
     }
 
-    /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
+    /// Decodes a DAG request from a frame received in two parts; see [`decode_parts`](frame::decode_parts).
     ///
     /// # Errors
-    /// The frame has other content.
+    /// Fails if the frame isn't a valid DAG request.
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
         let (request, tail): (WireRequest, Bytes) = frame::decode_parts(FrameKind::ClientRequest, head, tail)?;
         match request.operation {
@@ -92,10 +92,10 @@ impl DagRequest {
 }
 
 impl DagResponse {
-    /// Writes a frame.
+    /// Encodes this response as a frame.
     ///
     /// # Errors
-    /// More elements, or a longer reason, than a response may have.
+    /// Fails if a list or a string in the response exceeds its size limit.
     pub fn encode(&self) -> Result<Frame, EncodeError> {
         let response = match self {
             Self::Success { position, result } => {
@@ -136,10 +136,10 @@ impl DagResponse {
         frame::encode(FrameKind::ClientResponse, &response, Vec::new())
     }
 
-    /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
+    /// Decodes a DAG response from a frame received in two parts; see [`decode_parts`](frame::decode_parts).
     ///
     /// # Errors
-    /// The frame has other content.
+    /// Fails if the frame is neither a valid DAG response nor a refusal.
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
         let (response, tail): (WireResponse, Bytes) = frame::decode_parts(FrameKind::ClientResponse, head, tail)?;
         match response {

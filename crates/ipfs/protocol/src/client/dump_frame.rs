@@ -1,4 +1,4 @@
-//! The frames of [`DumpOperation`] and [`DumpResult`].
+//! Encodes and decodes [`DumpOperation`] and [`DumpResult`] as frames.
 
 use blockraft_types::Position;
 use blockraft_types::frames::frame::{self, DecodeError, EncodeError, Frame};
@@ -10,10 +10,10 @@ use crate::client::request::{WireOperation, WireRequest};
 use crate::client::response::{WireResponse, WireResult};
 
 impl DumpOperation {
-    /// Writes a frame.
+    /// Encodes this request as a frame.
     ///
     /// # Errors
-    /// More blocks than a request may name.
+    /// Fails if the request asks for too many blocks.
     pub fn encode(&self) -> Result<Frame, EncodeError> {
         if let Self::Blocks { blocks, .. } = self {
             frame::at_most("blocks", blocks.len(), DUMP_BLOCKS_MAX)?;
@@ -22,10 +22,10 @@ impl DumpOperation {
         frame::encode(FrameKind::ClientRequest, &request, Vec::new())
     }
 
-    /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
+    /// Decodes a dump request from a frame received in two parts; see [`decode_parts`](frame::decode_parts).
     ///
     /// # Errors
-    /// The frame has other content.
+    /// Fails if the frame isn't a valid dump request.
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
         match frame::decode_parts(FrameKind::ClientRequest, head, tail)? {
             (WireRequest { operation: WireOperation::Dump(operation), .. }, tail) if tail.is_empty() => Ok(operation),
@@ -35,10 +35,10 @@ impl DumpOperation {
 }
 
 impl DumpResult {
-    /// Writes a frame.
+    /// Encodes this response as a frame.
     ///
     /// # Errors
-    /// More blocks or bytes than a response may have.
+    /// Fails if the response has too many blocks or bytes.
     pub fn encode(self) -> Result<Frame, EncodeError> {
         let (header, bodies) = match self {
             Self::Page(page) => (WireDumpResult::Page, vec![page]),
@@ -53,10 +53,11 @@ impl DumpResult {
         frame::encode(FrameKind::ClientResponse, &response, bodies)
     }
 
-    /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
+    /// Decodes a dump response from a frame received in two parts; see [`decode_parts`](frame::decode_parts).
     ///
     /// # Errors
-    /// The frame has other content, such as a refusal, which [`Response`](crate::client::Response) reads.
+    /// Fails if the frame isn't a valid dump response. Decode a refusal with [`Response`](crate::client::Response)
+    /// instead.
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
         let other = || DecodeError::Bodies { kind: FrameKind::ClientResponse };
         let (response, mut tail) = frame::decode_parts(FrameKind::ClientResponse, head, tail)?;

@@ -1,59 +1,63 @@
-//! The health of a node's disk and copies.
+//! The health of a node's disk and of its local block copies.
 //!
-//! The format is a list of optional numbers. A later release appends numbers, which this release skips.
+//! It is encoded as a list of optional numbers, so that a later release can append numbers, which this release skips.
 
 use blockraft_types::frames::bounded;
 use serde::{Deserialize, Serialize};
 
-/// The health of a node's disk and copies, in the node's own view.
+/// The health of a node's disk and of its local block copies, as reported by the node itself.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "WireHealthNumbers", into = "WireHealthNumbers")]
 #[non_exhaustive]
 pub struct NodeHealth {
-    /// Whether the block store takes writes.
+    /// Whether the block store accepts writes.
     pub store: StoreHealth,
-    /// The free bytes of the disk, including the store's reserve; `None` if the store doesn't report them in time.
+    /// The free disk space in bytes, including the space that the block store reserves; `None` if the store doesn't
+    /// report it in time.
     pub free_bytes: Option<u64>,
-    /// Damaged or missing copies found since the node's start.
+    /// The number of damaged or missing block copies found since the node started.
     pub damaged: u64,
-    /// Damaged or missing copies that have been repaired.
+    /// The number of damaged or missing block copies that have been repaired.
     pub repaired: u64,
-    /// Blocks for which no member has sent a good copy so far, counted up to 1,024.
+    /// The number of blocks for which no member has supplied an intact copy so far, capped at 1,024.
     pub unrepairable: u64,
-    /// Whether copies wait for a repair, or the node still looks for missing copies after damage.
+    /// Whether the node may be missing block copies: some await repair, or the node is still searching for missing ones
+    /// after damage.
     pub lacks_copies: bool,
     /// The end of the last full pass of the scrub, in seconds since 1970.
     pub last_scrub: Option<u64>,
-    /// The number of blocks that the scrub's background pass has covered so far; `None` between passes.
+    /// The number of blocks that the current background scrub pass has checked; `None` between passes.
     pub scrub_blocks: Option<u64>,
-    /// The blocks taken from the snapshot that the node is importing; `None` without an import.
+    /// The number of blocks received so far from the snapshot that the node is installing; `None` if it isn't
+    /// installing one.
     pub snapshot_blocks: Option<u64>,
     /// Whether the node is finishing its requests in order to stop.
     pub is_shutting_down: bool,
-    /// A digest of the unrepairable blocks' names; `None` without such blocks, or if the node may lack others too.
+    /// A digest of the multihashes of the unrepairable blocks; `None` if there are none, or if the node may be missing
+    /// other blocks too.
     #[doc(hidden)]
     pub unrepairable_digest: Option<u64>,
 }
 
-/// Whether a block store takes writes.
+/// Whether a block store accepts writes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum StoreHealth {
     /// A state that only a later release knows.
     #[default]
     Unknown = 0,
-    /// The store takes writes.
+    /// The store accepts writes.
     Working = 1,
     /// A write or the check at startup found no free space, and the store has found none since.
     Full = 2,
     /// No write has completed for a while.
     Stalled = 3,
-    /// A sync failed: the store takes no writes until a restart.
+    /// A sync failed: the store rejects writes until the node restarts.
     Failed = 4,
 }
 
 impl StoreHealth {
-    /// The state in a lower-case word.
+    /// Returns the state's name in lower case.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {

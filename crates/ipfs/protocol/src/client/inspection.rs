@@ -1,4 +1,4 @@
-//! Requests to one particular node: for its health, steps of a scrub, its use of the bucket, and leadership transfer.
+//! Requests addressed to one particular node: health checks, scrub steps, bucket status and leadership transfer.
 
 use blockraft_blocks::Multihash;
 use blockraft_types::NodeId;
@@ -21,25 +21,30 @@ use crate::client::report::MemberReport;
 pub enum InspectionRequest {
     /// Asks for the node's health.
     Health,
-    /// Checks and repairs the copies after a cursor, or the first copies. For the administrator alone.
+    /// Checks and repairs the node's next batch of block copies, starting after the cursor, or at the beginning for
+    /// `None`. Administrators only.
     Scrub(Option<ScrubCursor>),
-    /// Asks for the status of the bucket according to the node's catalog, without a read index.
+    /// Asks for the bucket's status according to the node's local catalog, which may be stale: no read index is
+    /// obtained.
     Bucket,
-    /// Asks why the node has just reported this block as unreadable, or else why it has just refused a request as
-    /// [unreadable](crate::client::RetryElsewhereReason::Unreadable). Those responses have no field for a cause.
+    /// Asks why the node has just reported this block as unreadable, or, for `None`, why it has just refused a request
+    /// as [unreadable](crate::client::RetryElsewhereReason::Unreadable). Those responses have no field for a cause.
     BucketFailure(Option<Multihash>),
-    /// Asks for the latest comparison of the members' catalogs. With a scope, which is for the administrator alone,
-    /// begins a comparison first.
+    /// Asks for the result of the latest catalog audit, which compares the members' catalogs. If a scope is given
+    /// (administrators only), starts a new audit first.
     Audit(Option<CatalogAuditScope>),
     /// Asks for the cluster's time.
     Time,
-    /// Asks for the node's report for the health verdict.
+    /// Asks for the node's `MemberReport`, from which the cluster's health is assessed.
     Report,
-    /// Asks the leader to transfer leadership to this voter, or to the best one. For the administrator alone.
+    /// Asks the leader to transfer leadership to this voter, or for `None` to the most suitable voter. Administrators
+    /// only.
     TransferLeadership(Option<NodeId>),
-    /// Asks whether local programs get HTTP access without a token that remote clients wouldn't get.
+    /// Asks whether the node's HTTP server trusts loopback clients: whether, without a token, they get access that
+    /// remote clients don't. Clients of release 0.7.0 send this; the response is always `false`.
     TrustsLoopback,
-    /// Asks whether the latest value of a cluster-wide setting is in force, by the SHA2-256 hash of its key.
+    /// Asks whether the node has applied the latest value of a cluster-wide setting, identified by the SHA2-256 hash of
+    /// its key.
     Setting(Multihash),
 }
 
@@ -57,18 +62,18 @@ pub enum InspectionResult {
     Failed(#[serde(deserialize_with = "bounded::text::<_, CAUSE_BYTES_MAX>")] String),
     /// The status of the bucket.
     Bucket(Box<BucketStatus>),
-    /// The failure of the bucket; empty if the read had another cause, or is forgotten. See
-    /// [`bucket_failure`](Self::bucket_failure).
+    /// The bucket error that caused the failed read; empty if the read failed for another reason, or the node no longer
+    /// remembers it. See [`bucket_failure`](Self::bucket_failure).
     BucketFailure(#[serde(deserialize_with = "bounded::text::<_, CAUSE_BYTES_MAX>")] String),
     /// The latest comparison of the members' catalogs.
     Audit(CatalogAudit),
     /// The cluster's time; `None` unless the node knows the clocks of a majority of the voters.
     Time(Option<ClusterTime>),
-    /// The node's report for the health verdict.
+    /// The node's report, from which the cluster's health is assessed.
     Report(Box<MemberReport>),
     /// The result of a leadership transfer.
     Leadership(Result<LeaderTransfer, LeaderTransferRefusal>),
-    /// Whether local programs need no token.
+    /// Whether HTTP clients on the loopback interface need no token.
     TrustsLoopback(bool),
     /// Whether a cluster-wide setting is in force.
     Setting(SettingStatus),
@@ -91,13 +96,13 @@ pub enum SettingStatus {
 }
 
 impl InspectionResult {
-    /// A failure, with as much of `cause` as fits.
+    /// Creates a `Failed` response, truncating `cause` to the length limit.
     #[must_use]
     pub fn failed(cause: &str) -> Self {
         Self::Failed(shortened(cause))
     }
 
-    /// A failure of the bucket, with as much of `cause` as fits.
+    /// Creates a `BucketFailure` response, truncating `cause` to the length limit.
     #[must_use]
     pub fn bucket_failure(cause: &str) -> Self {
         Self::BucketFailure(shortened(cause))
@@ -108,7 +113,7 @@ impl InspectionResult {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ScrubPage {
-    /// The blocks that the step checked.
+    /// The number of blocks checked in this step.
     pub checked: u64,
     /// The number of bad copies that were repaired.
     pub repaired: u64,
@@ -119,19 +124,19 @@ pub struct ScrubPage {
     pub next: Option<ScrubCursor>,
 }
 
-/// The position of a scrub on request. The node keeps no state between steps.
+/// The progress of an on-demand scrub. The client sends it with each step, since the node keeps no state between steps.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ScrubCursor {
     /// The start of the pass by the node's clock, in seconds since 1970.
     pub begun: u64,
-    /// The blocks checked so far.
+    /// The number of blocks checked so far.
     pub checked: u64,
     /// The last checked block.
     pub after: Option<Multihash>,
 }
 
-/// As much of a cause as fits into a response.
+/// Truncates an error message so that it fits into a response.
 pub(super) fn shortened(cause: &str) -> String {
     cause.chars().take(CAUSE_BYTES_MAX / 4).collect()
 }

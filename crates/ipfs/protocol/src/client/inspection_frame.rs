@@ -1,4 +1,4 @@
-//! The frames of inspections and of their responses.
+//! Encodes and decodes inspection requests and their responses as frames.
 
 use blockraft_types::Position;
 use blockraft_types::frames::frame::{self, DecodeError, EncodeError, Frame};
@@ -11,19 +11,19 @@ use crate::client::request::{WireOperation, WireRequest};
 use crate::client::response::{WireResponse, WireResult};
 
 impl InspectionRequest {
-    /// Writes a frame.
+    /// Encodes this request as a frame.
     ///
     /// # Errors
-    /// None: the request always fits.
+    /// Never fails: the request always fits into a frame.
     pub fn encode(self) -> Result<Frame, EncodeError> {
         let operation = WireOperation::Inspection(self);
         frame::encode(FrameKind::ClientRequest, &WireRequest { position: Position::ZERO, operation }, Vec::new())
     }
 
-    /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
+    /// Decodes an inspection request from a frame received in two parts; see [`decode_parts`](frame::decode_parts).
     ///
     /// # Errors
-    /// The frame has other content.
+    /// Fails if the frame isn't a valid inspection request.
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
         let (request, tail): (WireRequest, Bytes) = frame::decode_parts(FrameKind::ClientRequest, head, tail)?;
         match request.operation {
@@ -34,10 +34,10 @@ impl InspectionRequest {
 }
 
 impl InspectionResult {
-    /// Writes a frame.
+    /// Encodes this response as a frame.
     ///
     /// # Errors
-    /// More than [`BLOCKS_MAX`] blocks.
+    /// Fails if the response lists more than [`BLOCKS_MAX`] blocks.
     pub fn encode(self) -> Result<Frame, EncodeError> {
         if let Self::Scrubbed(page) = &self {
             frame::at_most("blocks", page.unrepairable.len(), BLOCKS_MAX)?;
@@ -50,10 +50,11 @@ impl InspectionResult {
         )
     }
 
-    /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
+    /// Decodes an inspection response from a frame received in two parts; see [`decode_parts`](frame::decode_parts).
     ///
     /// # Errors
-    /// The frame has other content, such as a refusal, which [`Response`](crate::client::Response) reads.
+    /// Fails if the frame isn't a valid inspection response. Decode a refusal with
+    /// [`Response`](crate::client::Response) instead.
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
         let (response, tail): (WireResponse, Bytes) = frame::decode_parts(FrameKind::ClientResponse, head, tail)?;
         match response {

@@ -6,15 +6,15 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum IpnsKeyReport {
-    /// The member has no swarm, and so no keys. Such a member reports [`Lacks`](Self::Lacks) instead if the cluster
-    /// has any key.
+    /// The member's IPFS swarm is disabled, so it has no keys. If the cluster has any key, such a member reports
+    /// [`Lacks`](Self::Lacks) instead.
     NoSwarm,
     /// The member has all keys of the cluster but these: at most [`LACKING_MAX`](Self::LACKING_MAX), published ones
     /// first.
     Lacks(Vec<MissingKey>),
 }
 
-/// A key that a member should have.
+/// An IPNS key that a member should have, but is missing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct MissingKey {
@@ -30,7 +30,7 @@ impl IpnsKeyReport {
 }
 
 impl MissingKey {
-    /// Describes a key.
+    /// Creates the report entry for the missing key with the IPNS name `id`.
     #[must_use]
     pub const fn new(id: String, is_published: bool) -> Self {
         Self { id, is_published }

@@ -3,8 +3,9 @@
 /// The maximum number of blocks in a request, and in a response.
 pub const BLOCKS_MAX: usize = 1_024;
 
-/// The maximum number of groups in a [`NodeStatus`](crate::client::NodeStatus), and of members in a group.
+/// The maximum number of Raft groups listed in a [`NodeStatus`](crate::client::NodeStatus), and of members listed per
+/// group.
 pub const STATUS_ROWS_MAX: usize = 16;
 
-/// The longest name of a release in a [`NodeStatus`](crate::client::NodeStatus), in bytes.
+/// The maximum length of the release name in a [`NodeStatus`](crate::client::NodeStatus), in bytes.
 pub const RELEASE_BYTES_MAX: usize = 64;

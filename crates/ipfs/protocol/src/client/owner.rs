@@ -1,15 +1,15 @@
-//! The owners of pins: their rights and their usage.
+//! The owners of pins: their quotas, permissions and storage usage.
 
 use blockraft_types::frames::bounded;
 use serde::{Deserialize, Serialize};
 
 use crate::client::pin_options::PinExtent;
 
-/// The owner and the times of a new pin. By default it has no owner, and lasts from now on.
+/// The owner, creation time and expiry of a new pin. By default the pin has no owner, is created now and never expires.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct PinOwnerAndLifetime {
-    /// The owner.
+    /// The name of the pin's owner, if any.
     pub owner: Option<String>,
     /// The expiry in milliseconds since 1970.
     pub expires: Option<u64>,
@@ -17,23 +17,23 @@ pub struct PinOwnerAndLifetime {
     pub created: Option<u64>,
 }
 
-/// A change of an owner's rights. The default changes nothing.
+/// A change to an owner's quota and permissions. The default changes nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct OwnerUpdate {
     /// The new quota in bytes; `Some(None)` removes the quota.
     pub quota: Option<Option<u64>>,
-    /// Whether the owner may share pins from now on.
+    /// Whether the owner may share pins by giving them names that begin with `public/`; `None` leaves this unchanged.
     pub may_share: Option<bool>,
-    /// Further references that the owner may move; at most [`GRANTS_MAX`].
+    /// Additional references that the owner may update; at most [`GRANTS_MAX`].
     #[serde(deserialize_with = "bounded::vec::<_, _, GRANTS_MAX>")]
     pub grant: Vec<String>,
-    /// References that the owner may no longer move; at most [`GRANTS_MAX`].
+    /// References that the owner may no longer update; at most [`GRANTS_MAX`].
     #[serde(deserialize_with = "bounded::vec::<_, _, GRANTS_MAX>")]
     pub revoke: Vec<String>,
 }
 
-/// The rights and the usage of an owner.
+/// An owner's quota, permissions and storage usage.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ListedOwner {
@@ -43,29 +43,29 @@ pub struct ListedOwner {
     pub quota: Option<u64>,
     /// Whether the owner may give pins names that begin with `public/`.
     pub may_share: bool,
-    /// The references that the owner may move.
+    /// The references that the owner may update.
     #[serde(deserialize_with = "bounded::vec::<_, _, GRANTS_MAX>")]
     pub references: Vec<String>,
     /// The number of pins.
     pub pins: u64,
     /// The sum of the sizes of the pins.
     pub pinned_bytes: u64,
-    /// The bytes of uploaded blocks that no pin has held yet.
+    /// The total size of the owner's uploaded blocks that haven't been pinned since their upload, in bytes.
     pub uploaded_bytes: u64,
 }
 
-/// The result of a removal that spares the pins of other owners.
+/// The result of a pin removal that leaves other owners' pins in place.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct OwnerRemovalOutcome {
-    /// The widest extent among the removed pins; `None` if there was no such pin.
+    /// `Recursive` if any removed pin was recursive, otherwise `Direct`; `None` if no pin matched.
     pub widest: Option<PinExtent>,
-    /// After a removal without an owner: the owners whose pins of the root stay, at most [`OWNERS_MAX`].
+    /// If the request specified no owner: the owners that still have a pin on the same root, at most [`OWNERS_MAX`].
     #[serde(deserialize_with = "bounded::vec::<_, _, OWNERS_MAX>")]
     pub spared: Vec<String>,
 }
 
-/// The maximum number of references of an owner.
+/// The maximum number of references that one owner may be permitted to update.
 pub const GRANTS_MAX: usize = 64;
 
 /// The maximum number of owners in a response.

@@ -5,7 +5,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::client::pin_options::{NOTES_MAX, PinMetadataEntry};
 
-/// What to change in a pin. `None` keeps a value.
+/// What to change in a pin. A field that is `None` stays unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct PinEdit {

@@ -1,4 +1,4 @@
-//! The options for setting and removing pins, alike for a client and for a node.
+//! The options for setting and removing pins, shared by clients and nodes.
 
 use blockraft_blocks::Cid;
 use blockraft_types::frames::bounded;
@@ -12,7 +12,7 @@ use crate::client::reference::NAME_BYTES_MAX;
 #[non_exhaustive]
 #[must_use]
 pub struct PinOptions {
-    /// How much the pin covers.
+    /// Whether the pin is direct or recursive.
     pub extent: PinExtent,
     /// The name; empty without a name.
     #[serde(deserialize_with = "bounded::text::<_, NAME_BYTES_MAX>")]
@@ -26,15 +26,15 @@ pub struct PinOptions {
     pub is_exclusive: bool,
 }
 
-/// Which pins of a root to remove. By default: the [widest](UnpinExtentFilter::Widest), under all names and both CID
-/// versions.
+/// Which pins of a root to remove. By default: the [recursive pins, or else the direct
+/// ones](UnpinExtentFilter::Widest), with any name and either CID version.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 #[must_use]
 pub struct UnpinOptions {
-    /// The extents.
+    /// Whether to remove direct pins, recursive pins or both.
     pub extents: UnpinExtentFilter,
-    /// The names.
+    /// Selects the pins to remove by their names.
     pub names: UnpinNames,
     /// See [`exact_cid`](Self::exact_cid).
     pub is_exact: bool,
@@ -43,16 +43,16 @@ pub struct UnpinOptions {
     pub successor: Option<Cid>,
 }
 
-/// The extents of the pins to remove.
+/// Selects whether direct pins, recursive pins or both are removed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum UnpinExtentFilter {
     /// The recursive pins, or the direct pins if there is no recursive pin.
     #[default]
     Widest,
-    /// Pins of this extent.
+    /// Only the direct pins, or only the recursive pins.
     Only(PinExtent),
-    /// Pins of both extents, as `ipfs pin rm` removes them.
+    /// Both direct and recursive pins, as with `ipfs pin rm`.
     Both,
     /// The direct pins. As with `ipfs pin rm --recursive=false`, the removal fails if there is a recursive pin.
     DirectUnlessRecursive,
@@ -71,7 +71,7 @@ pub enum UnpinNames {
     Only(#[serde(deserialize_with = "bounded::text::<_, NAME_BYTES_MAX>")] String),
 }
 
-/// How much a pin covers.
+/// Whether a pin is direct or recursive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum PinExtent {
     /// The root's block alone.
@@ -80,7 +80,7 @@ pub enum PinExtent {
     Recursive,
 }
 
-/// A part of the metadata of a pin.
+/// One key-value pair of a pin's metadata.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PinMetadataEntry {
     /// The key, at most [`NAME_BYTES_MAX`] bytes.
@@ -91,7 +91,7 @@ pub struct PinMetadataEntry {
     pub value: String,
 }
 
-/// The effect of a pin.
+/// The result of a successful pin request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum PinOutcome {
     /// The pin is new.
@@ -107,12 +107,12 @@ impl Default for PinOptions {
 }
 
 impl PinOptions {
-    /// A pin without a name.
+    /// Creates the options for an unnamed direct or recursive pin.
     pub const fn new(extent: PinExtent) -> Self {
         Self { extent, name: String::new(), meta: Vec::new(), is_exact: false, is_exclusive: false }
     }
 
-    /// Names the pin, in at most 255 bytes. Each name makes a pin of its own.
+    /// Sets the pin's name, of at most 255 bytes. Pins of the same root with different names are separate pins.
     pub fn named(self, name: impl Into<String>) -> Self {
         Self { name: name.into(), ..self }
     }
@@ -127,20 +127,20 @@ impl PinOptions {
         self
     }
 
-    /// Kubo's rule for CID versions: a pin of the same root under the other version of the CID counts as another pin.
+    /// Distinguishes CID versions as Kubo does: pins of the same root as CIDv0 and as CIDv1 are separate pins.
     pub fn exact_cid(self) -> Self {
         Self { is_exact: true, ..self }
     }
 
-    /// Kubo's rule for extents: a direct pin fails beside a recursive pin, and a recursive pin replaces the direct pin
-    /// without a name.
+    /// Makes direct and recursive pins exclusive, as in Kubo: adding a direct pin fails if the root is pinned
+    /// recursively, and a recursive pin replaces the unnamed direct pin.
     pub fn exclusive(self) -> Self {
         Self { is_exclusive: true, ..self }
     }
 }
 
 impl UnpinOptions {
-    /// Selects pins of these extents.
+    /// Creates options that remove direct pins, recursive pins or both, as selected by `extents`.
     pub fn new(extents: UnpinExtentFilter) -> Self {
         Self { extents, ..Self::default() }
     }
@@ -150,16 +150,16 @@ impl UnpinOptions {
         Self { names: UnpinNames::Only(name.into()), ..self }
     }
 
-    /// Kubo's rule for CID versions: pins that were set under the other version of the CID stay.
+    /// Distinguishes CID versions as Kubo does: pins that were set with the other version of the CID aren't removed.
     pub fn exact_cid(self) -> Self {
         Self { is_exact: true, ..self }
     }
 
-    /// Lets the removal fail unless `successor` has a complete recursive pin that outlasts the removal.
+    /// Makes the removal fail unless `successor` has a complete recursive pin that still exists after the removal.
     pub fn if_pinned(self, successor: Cid) -> Self {
         Self { successor: Some(successor), ..self }
     }
 }
 
-/// The maximum number of notes of a pin.
+/// The maximum number of key-value pairs in a pin's metadata.
 pub const NOTES_MAX: usize = 8;

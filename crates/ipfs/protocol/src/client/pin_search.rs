@@ -1,4 +1,4 @@
-//! A search among pins, and its pages.
+//! Pin search requests and their paginated results.
 
 use blockraft_blocks::Cid;
 use blockraft_types::frames::bounded;
@@ -17,15 +17,15 @@ pub struct PinSearch {
     pub text: String,
     /// Whether to list only the pins with an [obstacle](PinRow::obstacle).
     pub is_stuck: bool,
-    /// The [`next`](PinRows::next) of the page before.
+    /// The pagination cursor: [`next`](PinRows::next) from the previous page.
     pub after: Option<String>,
 }
 
-/// A page of a search. A page may be short, or empty, before the end.
+/// A page of pin search results. A page may be short or empty even if more pages follow.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct PinRows {
-    /// The pins, the newest first. While an upgraded cluster builds its index, the oldest first.
+    /// The pins, newest first. The order is oldest first while an upgraded cluster is still building its pin index.
     #[serde(deserialize_with = "bounded::vec::<_, _, { PinRows::MAX }>")]
     pub pins: Vec<PinRow>,
     /// The cursor for the next page; `None` at the end.
@@ -37,37 +37,38 @@ impl PinRows {
     pub const MAX: usize = 250;
 }
 
-/// A pin in a search.
+/// One pin in the results of a pin search.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct PinRow {
     /// The CID that was pinned.
     #[serde(with = "cid_bytes")]
     pub cid: Cid,
-    /// How much the pin covers.
+    /// Whether the pin is direct or recursive.
     pub extent: PinExtent,
     /// The id, as in the Pinning Service API. Some pins from earlier releases have none.
     pub id: Option<String>,
     /// The name; empty without a name.
     pub name: String,
-    /// The owner.
+    /// The name of the pin's owner, if any.
     pub owner: Option<String>,
-    /// The reference whose version the pin keeps. Unpinning never removes such a pin.
+    /// The name of the reference, if this pin retains one of a reference's versions. Unpinning never removes such a
+    /// pin.
     pub reference: Option<String>,
-    /// The length of the blocks that the pin holds, if known.
+    /// The total size of the pinned blocks in bytes, if known.
     pub bytes: Option<u64>,
     /// When the pin was set, in seconds since 1970, if known.
     pub created: Option<u64>,
     /// When the pin expires, in seconds since 1970.
     pub expires: Option<u64>,
-    /// Whether the pin covers all its blocks.
+    /// Whether the pin protects all blocks of its DAG.
     pub is_complete: bool,
-    /// Why the pin can't continue by itself.
+    /// Why pinning is stuck and can't continue without intervention, if it is.
     pub obstacle: Option<String>,
 }
 
 impl PinRow {
-    /// A complete pin without further facts.
+    /// Creates the search result for a complete pin, with all optional fields empty.
     #[must_use]
     pub const fn new(cid: Cid, extent: PinExtent) -> Self {
         Self {
@@ -85,7 +86,7 @@ impl PinRow {
         }
     }
 
-    /// `pinned`, `pinning` or `stuck`.
+    /// Returns the pin's state: `pinned`, `pinning` or `stuck`.
     #[must_use]
     pub const fn state(&self) -> &'static str {
         match (self.is_complete, &self.obstacle) {

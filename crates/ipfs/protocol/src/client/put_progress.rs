@@ -13,33 +13,33 @@ use crate::client::response::{WireResponse, WireResult};
 /// Asks a node whether the blocks of a pending put are still being transferred to other members.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PutProgressRequest {
-    /// At most [`BLOCKS_MAX`].
+    /// The blocks of the pending put; at most [`BLOCKS_MAX`].
     pub multihashes: Vec<Multihash>,
 }
 
 /// The response to a [`PutProgressRequest`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PutProgress {
-    /// The approximate number of block bytes, of any blocks, that the node's peers have received from it. Only an
-    /// increase is meaningful. `None` unless a put of one of the named blocks waits for a slow transfer.
+    /// The approximate number of block bytes that the node has delivered to its peers, for all blocks. Only an increase
+    /// is meaningful. `None` unless a put of one of the requested blocks is waiting for a slow transfer.
     pub delivered_bytes: Option<u64>,
 }
 
 impl PutProgressRequest {
-    /// Writes a frame.
+    /// Encodes this request as a frame.
     ///
     /// # Errors
-    /// More than [`BLOCKS_MAX`] blocks.
+    /// Fails if the request lists more than [`BLOCKS_MAX`] blocks.
     pub fn encode(self) -> Result<Frame, EncodeError> {
         frame::at_most("blocks", self.multihashes.len(), BLOCKS_MAX)?;
         let operation = WireOperation::PutProgress { multihashes: self.multihashes };
         frame::encode(FrameKind::ClientRequest, &WireRequest { position: Position::ZERO, operation }, Vec::new())
     }
 
-    /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
+    /// Decodes the request from a frame received in two parts; see [`decode_parts`](frame::decode_parts).
     ///
     /// # Errors
-    /// The frame has other content.
+    /// Fails if the frame isn't a valid put progress request.
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
         let (request, tail): (WireRequest, Bytes) = frame::decode_parts(FrameKind::ClientRequest, head, tail)?;
         match request.operation {
@@ -50,10 +50,10 @@ impl PutProgressRequest {
 }
 
 impl PutProgress {
-    /// Writes a frame.
+    /// Encodes this response as a frame.
     ///
     /// # Errors
-    /// None: the response always fits.
+    /// Never fails: the response always fits into a frame.
     pub fn encode(self) -> Result<Frame, EncodeError> {
         let result = WireResult::PutProgress { delivered_bytes: self.delivered_bytes };
         frame::encode(
@@ -63,10 +63,11 @@ impl PutProgress {
         )
     }
 
-    /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
+    /// Decodes the response from a frame received in two parts; see [`decode_parts`](frame::decode_parts).
     ///
     /// # Errors
-    /// The frame has other content, such as a refusal, which [`Response`](crate::client::Response) reads.
+    /// Fails if the frame isn't a valid put progress response. Decode a refusal with
+    /// [`Response`](crate::client::Response) instead.
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
         let (response, tail): (WireResponse, Bytes) = frame::decode_parts(FrameKind::ClientResponse, head, tail)?;
         match response {

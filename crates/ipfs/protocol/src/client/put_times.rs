@@ -1,11 +1,11 @@
-//! How long the stages of puts took at a node.
+//! Latency histograms for the stages of a node's put requests.
 
 use core::time::Duration;
 
 use blockraft_types::frames::bounded;
 use serde::{Deserialize, Serialize};
 
-/// How long the stages of puts took at a node since its process started.
+/// The latency of each stage of a node's put requests, since its process started.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PutStageLatencies {
     /// The stages, at most [`STAGES_MAX`].
@@ -13,20 +13,20 @@ pub struct PutStageLatencies {
     pub stages: Vec<PutStageDurations>,
 }
 
-/// The durations of one stage.
+/// The latency histogram of one stage of put requests.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PutStageDurations {
-    /// The stage's name, at most [`STAGE_BYTES_MAX`] bytes. Later releases may have others.
+    /// The stage's name, at most [`STAGE_BYTES_MAX`] bytes. Later releases may report different stages.
     #[serde(deserialize_with = "bounded::text::<_, STAGE_BYTES_MAX>")]
     pub stage: String,
     /// The stage's latency histogram.
     pub times: Histogram,
 }
 
-/// A histogram of durations, in which step `n` counts durations of at most 2^((n + 1) / 2) microseconds.
+/// A latency histogram. Bucket `n` (also called a step) has an upper bound of 2^((n + 1) / 2) microseconds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Histogram {
-    /// The number of durations in each step; at most [`STEPS`](Self::STEPS) steps.
+    /// The number of samples in each histogram bucket; at most [`STEPS`](Self::STEPS) buckets.
     #[serde(deserialize_with = "bounded::vec::<_, _, { Histogram::STEPS }>")]
     pub counts: Vec<u64>,
 }
@@ -34,30 +34,31 @@ pub struct Histogram {
 /// The maximum number of stages in a response.
 pub const STAGES_MAX: usize = 16;
 
-/// The longest name of a stage in bytes.
+/// The maximum length of a stage's name, in bytes.
 pub const STAGE_BYTES_MAX: usize = 32;
 
 impl Histogram {
-    /// The number of steps; the last step also counts all longer durations, of more than half an hour.
+    /// The number of histogram buckets. The last bucket also counts all longer durations, of more than half an hour.
     pub const STEPS: usize = 64;
 
-    /// The step that counts a duration.
+    /// Returns the index of the histogram bucket for `time`.
     #[must_use]
     pub fn step_of(time: Duration) -> usize {
         let micros = u64::try_from(time.as_micros()).unwrap_or(u64::MAX).max(1);
         let octave = micros.ilog2();
-        // The upper half of an octave begins at a factor of the square root of 2.
+        // Each power of two has two buckets, split at 2^octave * sqrt(2). Compare the squares to avoid floating point.
         let is_upper = 1_u128 << (2 * octave + 1) < u128::from(micros) * u128::from(micros);
         (2 * octave as usize + usize::from(is_upper)).min(Self::STEPS - 1)
     }
 
-    /// How many times were counted.
+    /// Returns the total number of samples.
     #[must_use]
     pub fn count(&self) -> u64 {
         self.counts.iter().fold(0, |sum, count| sum.saturating_add(*count))
     }
 
-    /// The upper bound of the given share of all durations, accurate to a factor of 1.42; zero for an empty histogram.
+    /// Returns an upper bound for the quantile `share` (0 to 1), accurate to a factor of 1.42; zero for an empty
+    /// histogram.
     #[must_use]
     pub fn quantile(&self, share: f64) -> Duration {
         let wanted = (self.count() as f64 * share).ceil().max(1.0) as u64;
@@ -71,7 +72,7 @@ impl Histogram {
         Duration::ZERO
     }
 
-    /// The upper bound and the count of each step that isn't empty, the shortest first.
+    /// Returns the upper bound and sample count of each non-empty bucket, in ascending order.
     pub fn buckets(&self) -> impl Iterator<Item = (Duration, u64)> + '_ {
         let steps = self.counts.iter().take(Self::STEPS).enumerate();
         steps.filter(|(_, count)| **count > 0).map(|(step, count)| (end_of(step), *count))
@@ -86,7 +87,7 @@ impl Histogram {
     }
 }
 
-/// The longest duration that `step` counts.
+/// Returns the upper bound of the histogram bucket `step`.
 fn end_of(step: usize) -> Duration {
     Duration::from_secs_f64(2_f64.powf((step + 1) as f64 / 2.0) / 1e6)
 }

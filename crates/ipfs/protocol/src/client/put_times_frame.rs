@@ -1,7 +1,7 @@
 //! The request for [`PutStageLatencies`], and its response.
 //!
-//! Both have their own types, separate from [`Request`](crate::client::Request) and
-//! [`Response`](crate::client::Response), which reads a refusal.
+//! They are encoded and decoded separately from [`Request`](crate::client::Request) and
+//! [`Response`](crate::client::Response). A refusal is still decoded as a `Response`.
 
 use blockraft_types::Position;
 use blockraft_types::frames::frame::{self, DecodeError, EncodeError, Frame};
@@ -17,19 +17,19 @@ use crate::client::response::{WireResponse, WireResult};
 pub struct PutTimesRequest;
 
 impl PutTimesRequest {
-    /// Writes a frame.
+    /// Encodes this request as a frame.
     ///
     /// # Errors
-    /// None: the request always fits.
+    /// Never fails: the request always fits into a frame.
     pub fn encode(self) -> Result<Frame, EncodeError> {
         let request = WireRequest { position: Position::ZERO, operation: WireOperation::PutTimes };
         frame::encode(FrameKind::ClientRequest, &request, Vec::new())
     }
 
-    /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
+    /// Decodes the request from a frame received in two parts; see [`decode_parts`](frame::decode_parts).
     ///
     /// # Errors
-    /// The frame has other content.
+    /// Fails if the frame isn't a valid request for put latencies.
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
         let (request, tail): (WireRequest, Bytes) = frame::decode_parts(FrameKind::ClientRequest, head, tail)?;
         match request.operation {
@@ -40,10 +40,10 @@ impl PutTimesRequest {
 }
 
 impl PutStageLatencies {
-    /// Writes a frame, the response to a [`PutTimesRequest`].
+    /// Encodes the response to a [`PutTimesRequest`] as a frame.
     ///
     /// # Errors
-    /// More stages or longer names than a response may have.
+    /// Fails if there are too many stages, or a stage's name is too long.
     pub fn encode(&self) -> Result<Frame, EncodeError> {
         frame::at_most("stages", self.stages.len(), STAGES_MAX)?;
         for PutStageDurations { stage, times } in &self.stages {
@@ -58,10 +58,11 @@ impl PutStageLatencies {
         )
     }
 
-    /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
+    /// Decodes the response from a frame received in two parts; see [`decode_parts`](frame::decode_parts).
     ///
     /// # Errors
-    /// The frame has other content, such as a refusal, which [`Response`](crate::client::Response) reads.
+    /// Fails if the frame doesn't contain valid put latencies. Decode a refusal with
+    /// [`Response`](crate::client::Response) instead.
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
         let (response, tail): (WireResponse, Bytes) = frame::decode_parts(FrameKind::ClientResponse, head, tail)?;
         match response {

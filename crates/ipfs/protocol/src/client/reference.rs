@@ -17,13 +17,13 @@ pub struct Reference {
     pub history: Vec<ReferenceVersion>,
 }
 
-/// One CID of a reference.
+/// One version of a reference: a CID that it points to, or used to point to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReferenceVersion {
     /// The CID.
     #[serde(with = "cid_bytes")]
     pub target: Cid,
-    /// The position of the change that set the reference to the CID.
+    /// The log position of the change that set the reference to this CID.
     pub set: Position,
 }
 
@@ -37,13 +37,13 @@ pub struct ListedReference {
     pub current: ReferenceVersion,
 }
 
-/// A change of a reference, carried out only if the reference is as expected.
+/// A compare-and-swap of a reference: the change is applied only if the reference points to the expected CID.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReferenceChange {
     /// The name, at most [`NAME_BYTES_MAX`] bytes.
     #[serde(deserialize_with = "bounded::text::<_, NAME_BYTES_MAX>")]
     pub name: String,
-    /// The CID before the change; `None` if the reference must not exist.
+    /// The CID that the reference must currently point to; `None` if the reference must not exist.
     #[serde(with = "cid_bytes::optional")]
     pub expected: Option<Cid>,
     /// The CID after the change; `None` deletes the reference and its history.
@@ -55,15 +55,15 @@ pub struct ReferenceChange {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct VersionRetention {
-    /// The number that a user has asked for.
+    /// The number of versions that a user has asked to keep.
     pub asked: u8,
-    /// The number that is actually kept: at least one for a current or former site.
+    /// The number of versions actually kept: at least one if the reference is or was served as a website.
     pub in_force: u8,
-    /// Whether a member serves the reference as a site.
+    /// Whether a member serves the reference as a website.
     pub is_site: bool,
 }
 
-/// The longest name of a reference or of a pin, in bytes.
+/// The maximum length of a reference name or pin name, in bytes.
 pub const NAME_BYTES_MAX: usize = 255;
 
 /// The maximum number of previous CIDs of a reference.

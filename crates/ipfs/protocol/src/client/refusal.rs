@@ -11,14 +11,14 @@ use serde::{Deserialize, Serialize};
 pub enum Refusal {
     /// Nothing was done; another node may accept the request now.
     RetryElsewhere {
-        /// The reason.
+        /// Why this node refused the request.
         reason: RetryElsewhereReason,
         /// The leader, as far as the node knows.
         leader: Option<LeaderHint>,
     },
     /// Nothing was done; the same request may succeed a little later, here or at another node.
     RetryLater {
-        /// The reason.
+        /// Why the request can't succeed right now.
         reason: RetryLaterReason,
     },
     /// The request may have been carried out, or may still be.
@@ -28,7 +28,7 @@ pub enum Refusal {
     OutcomeUnknown,
     /// Nothing was done, and the same request will never succeed.
     GiveUp {
-        /// The reason.
+        /// Why the request will never succeed.
         reason: GiveUpReason,
     },
 }
@@ -45,15 +45,15 @@ pub struct LeaderHint {
 /// Why another node may accept a request that the responding node refuses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum RetryElsewhereReason {
-    /// The node reaches no leader.
+    /// The node can't reach a leader.
     NoLeader,
     /// No quorum responded to the node in time.
     NoQuorum,
     /// The node is too far behind to respond in time.
     Behind,
-    /// The node is stopping, its block store has failed, or its cluster was replaced.
+    /// The node is stopping, its block store has failed, or another cluster has replaced its cluster.
     Stopping,
-    /// The node's copy of a block is damaged or still on its way.
+    /// The node's copy of a block is damaged or hasn't arrived yet.
     Unreadable,
 }
 
@@ -62,7 +62,7 @@ pub enum RetryElsewhereReason {
 pub enum RetryLaterReason {
     /// Too many requests are in flight.
     Overloaded,
-    /// The cluster is between two leaders.
+    /// The cluster is electing or switching to a new leader.
     NoLeader,
     /// A disk that the request needs is full.
     DiskFull,
@@ -73,7 +73,7 @@ pub enum RetryLaterReason {
 /// Why the same request will never succeed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum GiveUpReason {
-    /// The bytes of a block do not hash to its name.
+    /// A block's bytes don't match its multihash.
     HashMismatch {
         /// The number of the block in the request, counted from 0.
         number: u32,
@@ -84,12 +84,12 @@ pub enum GiveUpReason {
         number: u32,
         /// The length of the block in bytes.
         bytes: u64,
-        /// The length of the longest accepted block.
+        /// The maximum block size that the cluster accepts, in bytes.
         bytes_max: u64,
     },
-    /// The request could not be read.
+    /// The request could not be decoded.
     Malformed,
-    /// The node doesn't read the version of the request.
+    /// The node doesn't support the request's protocol version.
     Version {
         /// The version supported by the node.
         supported: u8,

@@ -1,7 +1,7 @@
 //! Everything that a member reports for the cluster's health verdict.
 //!
-//! The order of the fields is part of the wire format. The last fields travel in a byte string, the extension, so that a
-//! later release can append more.
+//! The order of the fields is part of the wire format. The last fields are encoded inside one byte string, called the
+//! extension, so that a later release can append more.
 
 use blockraft_types::NodeId;
 use blockraft_types::frames::bounded;
@@ -22,37 +22,40 @@ use crate::client::status::{GroupStatus, NodeStatus};
 pub struct MemberReport {
     /// The member's role, log and connections.
     pub status: NodeStatus,
-    /// The member's disk and copies.
+    /// The health of the member's disk and block copies.
     pub health: Option<NodeHealth>,
-    /// The cluster's bucket; `None` without one.
+    /// The status of the cluster's bucket; `None` if it has no bucket.
     pub bucket: Option<BucketStatus>,
-    /// The latest comparison of the catalogs.
+    /// The result of the latest audit, which compares the members' catalogs.
     pub audit: Option<CatalogAudit>,
     /// The member's clock, in seconds since 1970.
     pub clock: Option<u64>,
-    /// The voter that reports this member as removed.
+    /// The voter that told this member that it has been removed from the cluster, if any.
     pub superseded_by: Option<NodeId>,
-    /// Whether another cluster has taken over the bucket, or the bucket has a newer history.
+    /// Whether this cluster has been replaced: another cluster has taken over its bucket, or the bucket contains a
+    /// newer history than the cluster's own.
     pub is_replaced: Option<bool>,
-    /// The other members, then the removed nodes that still dial this one; at most [`STATUS_ROWS_MAX`].
+    /// The connections to the other members, followed by removed nodes that still try to connect to this one; at most
+    /// [`STATUS_ROWS_MAX`].
     pub peers: Vec<PeerReport>,
-    /// The member's IPNS keys. They are not sent if they don't fit in the extension.
+    /// Which IPNS keys the member is missing. Omitted on the wire if it would exceed the size limit of the report's
+    /// extension bytes.
     pub keys: Option<IpnsKeyReport>,
     /// The voters whose forced recovery the operator has undone at this member.
     pub undone_recoveries: Vec<NodeId>,
-    /// A key name that several IPNS keys have, if any.
+    /// A key name that is used by more than one IPNS key, if there is such a conflict.
     pub key_conflict: Option<String>,
     /// The IPNS name of a key whose file at this member is damaged or unreadable, if any.
     pub damaged_key: Option<String>,
 }
 
-/// How a member tries to reach another member.
+/// A member's view of its connection to another member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct PeerReport {
     /// The other member.
     pub node: NodeId,
-    /// Its configured address.
+    /// The other member's configured address.
     #[serde(with = "short_text")]
     pub address: Option<String>,
     /// Why the last attempt to connect failed; `None` while connected.
@@ -61,7 +64,7 @@ pub struct PeerReport {
 }
 
 impl MemberReport {
-    /// A report with nothing but a status.
+    /// Creates a report that contains only the node's status.
     #[must_use]
     pub const fn new(status: NodeStatus) -> Self {
         Self {
@@ -80,13 +83,14 @@ impl MemberReport {
         }
     }
 
-    /// The status of the member's group. A node has only one so far.
+    /// Returns the status of the member's Raft group. A node belongs to only one group.
     #[must_use]
     pub fn group(&self) -> Option<&GroupStatus> {
         self.status.groups.first()
     }
 
-    /// The extension with these keys; `None` if it is too long. Empty fields at the end are left out.
+    /// Encodes the report's trailing fields, with `keys` as the key report, into the extension bytes. Trailing empty
+    /// fields are omitted. Returns `None` if the result exceeds the size limit.
     fn extension(&self, keys: Option<&IpnsKeyReport>) -> Option<Vec<u8>> {
         let bytes = match (keys, self.undone_recoveries.as_slice(), &self.key_conflict, &self.damaged_key) {
             (None, [], None, None) => Ok(Vec::new()),
@@ -99,7 +103,7 @@ impl MemberReport {
 }
 
 impl PeerReport {
-    /// Describes a peer. Texts that are too long are cut when they are encoded.
+    /// Creates the report for one peer. Overlong strings are truncated during encoding.
     #[must_use]
     pub fn new(node: NodeId, address: Option<&str>, connect_failure: Option<String>) -> Self {
         Self { node, address: address.map(str::to_owned), connect_failure }
@@ -154,12 +158,13 @@ impl From<WireReport> for MemberReport {
     }
 }
 
-/// A field of the extension, and the bytes after it. A field that is absent or unreadable is empty, as are all later ones.
+/// Decodes the next field from a report's extension bytes, and returns it with the remaining bytes. An absent or
+/// undecodable field gets its default value, as do all later ones.
 fn next_field<T: DeserializeOwned + Default>(bytes: &[u8]) -> (T, &[u8]) {
     postcard::take_from_bytes(bytes).unwrap_or_default()
 }
 
-/// A text of limited length, which is empty for `None`.
+/// Serializes an optional string with a length limit, encoding `None` as the empty string.
 mod short_text {
     use blockraft_types::frames::bounded;
     use serde::{Deserializer, Serializer};

@@ -22,7 +22,7 @@ use crate::client::swarm::SwarmOperation;
 /// A request of a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Request {
-    /// The highest position in any response to the client; [`Position::ZERO`] before the first response.
+    /// The highest log position that the client has seen in any response; [`Position::ZERO`] before the first response.
     pub position: Position,
     /// The requested operation.
     pub operation: Operation,
@@ -31,67 +31,71 @@ pub struct Request {
 /// The operation that a client requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Operation {
-    /// Make blocks visible.
+    /// Store blocks and make them visible to readers.
     ///
-    /// If all blocks come [without their bytes](UnverifiedBlock::is_name), nothing is changed. Either the response says
-    /// that all blocks are present already, with a good copy on the node, or
-    /// [`HashMismatch`](crate::client::GiveUpReason::HashMismatch) names an absent block. A name without bytes is
-    /// always a `HashMismatch` in a session, beside a block with bytes, and at nodes of commit 868a06d.
+    /// If all blocks come [without their bytes](UnverifiedBlock::is_name), the request only checks for them and changes
+    /// nothing. Either the response says that all blocks are present already, with a good copy on the node, or
+    /// [`HashMismatch`](crate::client::GiveUpReason::HashMismatch) identifies an absent block. A block without bytes is
+    /// always a `HashMismatch` in a session, in a request that also has a block with bytes, and on nodes of the 0.1.0
+    /// preview (commit 868a06d).
     Put {
-        /// At most [`BLOCKS_MAX`].
+        /// The blocks to store; at most [`BLOCKS_MAX`].
         blocks: Vec<UnverifiedBlock>,
     },
-    /// Send blocks.
+    /// Read the contents of blocks.
     Get {
-        /// At most [`BLOCKS_MAX`].
+        /// The blocks to read; at most [`BLOCKS_MAX`].
         multihashes: Vec<Multihash>,
         /// The consistency level of the read.
         consistency: Consistency,
     },
-    /// Tell which blocks are visible, and their lengths.
+    /// Report which of these blocks exist, and their lengths.
     Stat {
-        /// At most [`BLOCKS_MAX`].
+        /// The blocks to look up; at most [`BLOCKS_MAX`].
         multihashes: Vec<Multihash>,
         /// The consistency level of the read.
         consistency: Consistency,
     },
-    /// Make blocks invisible.
+    /// Delete blocks, so that readers no longer see them.
     Delete {
-        /// At most [`BLOCKS_MAX`].
+        /// The blocks to delete; at most [`BLOCKS_MAX`].
         multihashes: Vec<Multihash>,
     },
     /// List visible blocks in the order of their multihashes.
     List {
-        /// The end of the page before, or `None` for the first page.
+        /// The cursor returned with the previous page, or `None` for the first page.
         cursor: Option<ListCursor>,
         /// The maximum number of blocks in the page; the node may send fewer.
         limit: u32,
         /// The consistency level of the read.
         consistency: Consistency,
     },
-    /// Tell the status of the node, in its own view.
+    /// Report the node's status, as the node itself sees it.
     Status,
     /// Change the members of the cluster. Safe to repeat.
     ///
     /// A removal that may drop the last copy of a block or an IPNS key is
     /// [`Forbidden`](crate::client::GiveUpReason::Forbidden).
     ChangeMembers(MembershipChange),
-    /// Change the members, even if that drops a last copy. Release 0.7.0 doesn't know this request.
+    /// Change the membership, even if that drops the last copy of a block or an IPNS key. Release 0.7.0 doesn't support
+    /// this request.
     ChangeMembersAcceptingDataLoss(MembershipChange),
-    /// Open a session.
+    /// Open a client session, in which a retried write takes effect only once.
     OpenSession,
-    /// Make blocks visible, each once; safe to repeat with the same request id after any outcome.
+    /// Store blocks within a session. Each put takes effect only once, so it is always safe to retry with the same
+    /// request id.
     PutInSession {
         /// The request id of the first block; each further block has the next id.
         request_id: RequestId,
-        /// At most [`BLOCKS_MAX`].
+        /// The blocks to store; at most [`BLOCKS_MAX`].
         blocks: Vec<UnverifiedBlock>,
     },
-    /// Make blocks invisible, each once; safe to repeat with the same request id after any outcome.
+    /// Delete blocks within a session. Each delete takes effect only once, so it is always safe to retry with the same
+    /// request id.
     DeleteInSession {
         /// The request id of the first block; each further block has the next id.
         request_id: RequestId,
-        /// At most [`BLOCKS_MAX`].
+        /// The blocks to delete; at most [`BLOCKS_MAX`].
         multihashes: Vec<Multihash>,
     },
 }
@@ -99,9 +103,9 @@ pub enum Operation {
 /// Bytes that claim to be a block, checked by [`verify`](Self::verify).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnverifiedBlock {
-    /// The claimed name.
+    /// The multihash that the sender claims for the bytes.
     pub multihash: Multihash,
-    /// The bytes.
+    /// The block's contents, not yet checked against the multihash.
     pub bytes: Bytes,
 }
 
@@ -110,21 +114,21 @@ pub struct UnverifiedBlock {
 pub struct ListCursor {
     /// The last block of the page.
     pub after: Multihash,
-    /// The position at which the page was true; the next page is never older.
+    /// The log position of the state that the page reflects. The next page never reflects an older state.
     pub position: Position,
 }
 
 impl UnverifiedBlock {
-    /// Whether the value is the name of a block without its bytes, and not the empty block.
+    /// Whether only the multihash was sent: `bytes` is empty, but the multihash isn't that of the empty block.
     #[must_use]
     pub fn is_name(&self) -> bool {
         self.bytes.is_empty() && self.multihash != Multihash::of(self.multihash.hash_code(), &[])
     }
 
-    /// Hashes the bytes.
+    /// Checks the bytes against the multihash, and returns the verified block.
     ///
     /// # Errors
-    /// The bytes belong to another block.
+    /// Fails if the bytes don't match the multihash.
     pub fn verify(self) -> Result<Block, BlockVerifyError> {
         Block::verify(self.multihash, self.bytes)
     }
@@ -137,28 +141,28 @@ impl From<Block> for UnverifiedBlock {
 }
 
 impl Request {
-    /// Writes a frame, without copying blocks.
+    /// Encodes this request as a frame, without copying the blocks.
     ///
     /// # Errors
-    /// More than [`BLOCKS_MAX`] blocks, or more bytes than a frame may hold.
+    /// Fails if the request has more than [`BLOCKS_MAX`] blocks, or exceeds the frame size limit.
     pub fn encode(&self) -> Result<Frame, EncodeError> {
         let (operation, bodies) = WireOperation::split(&self.operation);
         frame::at_most("blocks", operation.blocks(), BLOCKS_MAX)?;
         frame::encode(FrameKind::ClientRequest, &WireRequest { position: self.position, operation }, bodies)
     }
 
-    /// Reads a frame; blocks are slices of it.
+    /// Decodes a request. Its blocks are zero-copy slices of `frame`.
     ///
     /// # Errors
-    /// The bytes are not exactly one frame of the right kind in the supported version.
+    /// Fails unless the bytes are exactly one request frame in the supported version.
     pub fn decode(frame: Bytes) -> Result<Self, DecodeError> {
         frame::decode(FrameKind::ClientRequest, frame).and_then(Self::join)
     }
 
-    /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
+    /// Decodes a request from a frame received in two parts; see [`decode_parts`](frame::decode_parts).
     ///
     /// # Errors
-    /// As [`decode`](Self::decode).
+    /// The same as for [`decode`](Self::decode).
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
         frame::decode_parts(FrameKind::ClientRequest, head, tail).and_then(Self::join)
     }
@@ -230,13 +234,13 @@ pub(super) enum WireOperation {
         #[serde(deserialize_with = "bounded::vec::<_, _, BLOCKS_MAX>")]
         multihashes: Vec<Multihash>,
     },
-    /// A request with frames of its own.
+    /// Encoded and decoded by `DumpOperation`; it has no `Operation` variant.
     Dump(DumpOperation),
-    /// A request with a type of its own.
+    /// Encoded and decoded by `InspectionRequest`; it has no `Operation` variant.
     Inspection(InspectionRequest),
-    /// A request with a type of its own.
+    /// Encoded and decoded by `BucketOperation`; it has no `Operation` variant.
     Bucket(BucketOperation),
-    /// A request with a type of its own.
+    /// Encoded and decoded by `SwarmOperation`; it has no `Operation` variant.
     Swarm(Box<SwarmOperation>),
     ChangeMembersAcceptingDataLoss(WireMembershipChange),
 }
@@ -281,7 +285,8 @@ impl WireOperation {
         (header, Vec::new())
     }
 
-    /// `None` for bodies that don't fit, and for a request with a type of its own.
+    /// Combines this header with the block contents in `bodies` into an `Operation`. Returns `None` if `bodies` is too
+    /// short, or if the request has no `Operation` variant.
     fn join(self, bodies: &mut BodyReader) -> Option<Operation> {
         Some(match self {
             Self::Put { blocks } => Operation::Put { blocks: join_blocks(blocks, bodies)? },

@@ -25,8 +25,8 @@ use crate::client::swarm::SwarmResult;
 pub enum Response {
     /// The request was carried out.
     Success {
-        /// The position at which the response is true: for a change, its position in the log; for a read, the last
-        /// entry that was applied before it.
+        /// The log position of the state that the response reflects: for a write, the position of its entry; for a
+        /// read, the last entry applied before it.
         position: Position,
         /// The result.
         result: OperationResult,
@@ -35,28 +35,28 @@ pub enum Response {
     Refused(Refusal),
 }
 
-/// The result of an [`Operation`](crate::client::Operation), in the variant of the same name; operations in a session
-/// share the variant.
+/// The result of an [`Operation`](crate::client::Operation), in the variant of the same name. `PutInSession` and
+/// `DeleteInSession` use `Put` and `Delete`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OperationResult {
-    /// For each block, in the order given.
+    /// The result of a put: one outcome per block, in request order.
     Put {
-        /// The effects of the put.
+        /// For each block, whether it was created or already present.
         outcomes: Vec<PutOutcome>,
     },
-    /// For each block, in the order requested.
+    /// The result of a get: one item per block, in request order.
     Get {
-        /// The results of the get.
+        /// For each block, its contents or the reason why they aren't included.
         blocks: Vec<GetResult>,
     },
-    /// For each block, in the order requested.
+    /// The result of a stat: one item per block, in request order.
     Stat {
-        /// Whether the blocks are visible.
+        /// For each block, whether it exists, and its length.
         presences: Vec<BlockPresence>,
     },
-    /// For each block, in the order requested.
+    /// The result of a delete: one outcome per block, in request order.
     Delete {
-        /// The effects of the delete.
+        /// For each block, whether it was deleted.
         outcomes: Vec<DeleteOutcome>,
     },
     /// A page of a listing.
@@ -70,12 +70,12 @@ pub enum OperationResult {
     Status(NodeStatus),
     /// The outcome of a membership change.
     ChangeMembers {
-        /// Whether the members are as requested.
+        /// Whether the membership change has completed, is pending or was refused.
         outcome: ChangeMembersOutcome,
     },
     /// A session was opened.
     SessionOpened {
-        /// The name of the session.
+        /// The id of the new session.
         session: SessionId,
     },
 }
@@ -87,14 +87,14 @@ pub enum ChangeMembersOutcome {
     AlreadySo,
     /// The members are as requested now, and the membership is committed.
     Changed,
-    /// Not yet: ask again.
+    /// The change hasn't completed yet; repeat the request.
     NotYet {
         /// The last reason why the change couldn't proceed, if the leader gave one.
         refusal: Option<MembershipChangeRefusal>,
     },
     /// The change will never be made.
     Refused {
-        /// The reason.
+        /// Why the change was refused.
         refusal: MembershipChangeRefusal,
     },
 }
@@ -102,20 +102,20 @@ pub enum ChangeMembersOutcome {
 /// The effect of a put on a block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum PutOutcome {
-    /// The put made the block visible.
+    /// The block didn't exist, and the put created it.
     Created,
-    /// The block was visible before.
+    /// The block already existed.
     AlreadyPresent,
 }
 
 /// The effect of a delete on a block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum DeleteOutcome {
-    /// The delete made the block invisible.
+    /// The block existed, and was deleted.
     Deleted,
-    /// The block was not visible before.
+    /// The block didn't exist.
     Absent,
-    /// Nothing was done, since a pin covers the block.
+    /// The block wasn't deleted, because it is pinned.
     HeldByPin,
 }
 
@@ -124,40 +124,40 @@ pub enum DeleteOutcome {
 pub enum GetResult {
     /// The block's bytes, for the client to verify.
     Present(Bytes),
-    /// The block is not visible.
+    /// The block doesn't exist.
     Absent,
-    /// The block is visible, and the node has no readable copy of it yet: ask again, or elsewhere.
+    /// The block exists, but this node has no readable copy of it yet. Retry later or at another node.
     Unreadable,
-    /// The response is full: ask for the block again.
+    /// The block was omitted because the response reached its size limit. Request it again.
     LeftOut,
 }
 
 /// The result of a stat for a block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum BlockPresence {
-    /// The block is visible.
+    /// The block exists.
     Present {
         /// The length of the block in bytes.
         length: u32,
     },
-    /// The block is not visible.
+    /// The block doesn't exist.
     Absent,
 }
 
 /// A block of a listing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ListedBlock {
-    /// The name of the block.
+    /// The multihash of the block.
     pub multihash: Multihash,
     /// The length of the block in bytes.
     pub length: u32,
 }
 
 impl Response {
-    /// Writes a frame, without copying blocks.
+    /// Encodes this response as a frame, without copying the blocks.
     ///
     /// # Errors
-    /// More elements than a response may have, or more bytes than a frame may hold.
+    /// Fails if a list in the response is too long, or the response exceeds the frame size limit.
     pub fn encode(&self) -> Result<Frame, EncodeError> {
         let (header, bodies) = match self {
             Self::Success { position, result } => {
@@ -170,18 +170,18 @@ impl Response {
         frame::encode(FrameKind::ClientResponse, &header, bodies)
     }
 
-    /// Reads a frame; blocks are slices of it.
+    /// Decodes a response. Its blocks are zero-copy slices of `frame`.
     ///
     /// # Errors
-    /// The bytes are not exactly one frame of the right kind in the supported version.
+    /// Fails unless the bytes are exactly one response frame in the supported version.
     pub fn decode(frame: Bytes) -> Result<Self, DecodeError> {
         frame::decode(FrameKind::ClientResponse, frame).and_then(Self::join)
     }
 
-    /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
+    /// Decodes a response from a frame received in two parts; see [`decode_parts`](frame::decode_parts).
     ///
     /// # Errors
-    /// As [`decode`](Self::decode).
+    /// The same as for [`decode`](Self::decode).
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
         frame::decode_parts(FrameKind::ClientResponse, head, tail).and_then(Self::join)
     }
@@ -241,21 +241,21 @@ pub(super) enum WireResult {
     SessionOpened {
         session: SessionId,
     },
-    /// A response with a type of its own.
+    /// Encoded and decoded by `PutStageLatencies`; it has no `OperationResult` variant.
     PutTimes(PutStageLatencies),
-    /// A response with a type of its own.
+    /// Encoded and decoded by `DagResponse`; it has no `OperationResult` variant.
     Graph(DagResult),
-    /// A response with a type of its own.
+    /// Encoded and decoded by `PutProgress`; it has no `OperationResult` variant.
     PutProgress {
         delivered_bytes: Option<u64>,
     },
-    /// A response with a type of its own.
+    /// Encoded and decoded by `DumpResult`; it has no `OperationResult` variant.
     Dump(WireDumpResult),
-    /// A response with a type of its own.
+    /// Encoded and decoded by `InspectionResult`; it has no `OperationResult` variant.
     Inspection(InspectionResult),
-    /// A response with a type of its own.
+    /// Encoded and decoded by `BucketResult`; it has no `OperationResult` variant.
     Bucket(BucketResult),
-    /// A response with a type of its own.
+    /// Encoded and decoded by `SwarmResult`; it has no `OperationResult` variant.
     Swarm(Box<SwarmResult>),
 }
 

@@ -15,7 +15,7 @@ pub struct NodeStatus {
     pub cluster: ClusterId,
     /// The node.
     pub node: NodeId,
-    /// The node's data directory.
+    /// The node's incarnation, which identifies its data directory.
     pub incarnation: Incarnation,
     /// The node's release, at most [`RELEASE_BYTES_MAX`] bytes.
     #[serde(deserialize_with = "bounded::text::<_, RELEASE_BYTES_MAX>")]
@@ -42,17 +42,18 @@ pub struct GroupStatus {
     pub log_first: LogIndex,
     /// The last entry in the member's log.
     pub log_last: Position,
-    /// The lost end of the member's log. The member doesn't vote until the log holds the lost entries again.
+    /// Set if the member has lost entries at the end of its log. It doesn't vote until it has recovered them.
     pub lost_tail: Option<LostLogTail>,
     /// The last entry known to be committed.
     pub commit_index: LogIndex,
     /// The last applied entry.
     pub last_applied: Position,
-    /// How many blocks are visible at the node.
+    /// The number of blocks in the node's catalog.
     pub blocks: u64,
-    /// The total length of the visible blocks in bytes.
+    /// The total size of the blocks in the node's catalog, in bytes.
     pub block_bytes: u64,
-    /// Whether a voter can fail without writes having to wait for a voter that is far behind. Only a leader knows this.
+    /// Whether enough voters are up to date that one can fail without writes waiting for a lagging voter. Only the
+    /// leader reports this.
     pub reserve: Option<QuorumSafetyMargin>,
     /// All members, with the node itself, at most [`STATUS_ROWS_MAX`].
     #[serde(deserialize_with = "bounded::vec::<_, _, STATUS_ROWS_MAX>")]
@@ -70,22 +71,23 @@ pub struct MemberStatus {
     pub connection: Connection,
     /// The member's address for clients, if known.
     pub address: Option<SocketAddr>,
-    /// Up to where the member's log is known to agree with the leader's; known to leaders alone.
+    /// The last index at which the member's log is known to match the leader's. Only the leader reports this.
     pub match_index: Option<LogIndex>,
-    /// How many bytes of blocks the member lacks at most, about a second ago; known to leaders alone.
+    /// An upper bound on the bytes of blocks that the member was missing about a second ago. Only the leader reports
+    /// this.
     ///
-    /// For a member behind the start of the leader's log, the number covers all blocks, although the member may have
-    /// most of them.
+    /// If the member needs entries that the leader has compacted, this is the size of all blocks, although the member
+    /// may have most of them.
     pub payload_lag_bytes: Option<u64>,
 }
 
-/// Whether a majority of the voters plus one are nearly up to date with the leader's log, in every configuration in
-/// force.
+/// Whether at least one voter more than a majority is nearly up to date with the leader's log. During a membership
+/// change, this must hold for both the old and the new voters.
 ///
 /// If not, the failure of an up-to-date voter stops all writes until another voter has copied the missing entries.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum QuorumSafetyMargin {
-    /// The group has at most two voters.
+    /// No safety margin is possible, because the group has at most two voters.
     Impossible,
     /// Enough voters are nearly up to date.
     Enough,

@@ -13,36 +13,36 @@ use crate::client::inspection::shortened;
 use crate::client::owner::PinOwnerAndLifetime;
 use crate::client::pin_options::PinOptions;
 
-/// A request about the IPFS network. Keys belong to the node that is asked.
+/// A request about the IPFS network. Key operations apply to the keys of the node that receives the request.
 ///
 /// The order of the variants is part of the wire format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum SwarmOperation {
-    /// Open or find a pin that waits for its blocks, and fetch them at this node.
+    /// Create an incomplete pin, or find the existing one, and fetch its blocks from the IPFS network on this node.
     OrderFetch {
-        /// The root.
+        /// The root of the DAG to fetch and pin.
         #[serde(with = "cid_bytes")]
         root: Cid,
-        /// The pin.
+        /// The options for the pin.
         options: PinOptions,
         /// Multiaddresses of peers to ask; at most [`ORIGINS_MAX`].
         #[serde(deserialize_with = "bounded::vec::<_, _, ORIGINS_MAX>")]
         origins: Vec<String>,
     },
-    /// Tell the status of a pin's fetch. Needs no swarm.
+    /// Report the status of the fetch for this pin. Works even if the node's swarm is disabled.
     Fetch(PinId),
-    /// Report the fetch status of the pin with this root, and with the extent and the name in the options.
+    /// Report the fetch status of the pin with this root, and with the pin type and name given in the options.
     FetchOf(#[serde(with = "cid_bytes")] Cid, PinOptions),
     /// List keys in order, starting after this one.
     Keys(Option<IpnsKey>),
-    /// Store a key under a name; a new Ed25519 key for `None`.
+    /// Store a private key under a name. If the key is `None`, generate a new Ed25519 key.
     AddKey(String, Option<PrivateKey>),
     /// Export the private key with this name.
     ExportKey(String),
     /// Delete the key with this name.
     RemoveKey(String),
-    /// Publish a reference under a key, and wait for the first record.
+    /// Publish a reference to IPNS under a key, and wait until the first record is published.
     Publish {
         /// The name of the key.
         key: String,
@@ -55,7 +55,7 @@ pub enum SwarmOperation {
     },
     /// Stop publishing under the key with this name.
     Unpublish(String),
-    /// Follow an IPNS name or a DNSLink domain.
+    /// Resolve an IPNS name or a DNSLink domain.
     Resolve {
         /// The name, without `/ipns/`.
         name: String,
@@ -64,10 +64,10 @@ pub enum SwarmOperation {
     },
     /// As [`OrderFetch`](Self::OrderFetch), for a pin with an owner or an expiry.
     OrderFetchWith {
-        /// The root.
+        /// The root of the DAG to fetch and pin.
         #[serde(with = "cid_bytes")]
         root: Cid,
-        /// The pin.
+        /// The options for the pin.
         options: PinOptions,
         /// Multiaddresses of peers to ask; at most [`ORIGINS_MAX`].
         #[serde(deserialize_with = "bounded::vec::<_, _, ORIGINS_MAX>")]
@@ -85,18 +85,18 @@ pub enum SwarmOperation {
         lifetime_seconds: Option<u64>,
         /// How long readers may cache a record; `None` for the node's default.
         ttl_seconds: Option<u64>,
-        /// The least sequence number; `None` for the node's default.
+        /// The minimum sequence number of the IPNS record; `None` for the node's default.
         sequence: Option<u64>,
-        /// Whether the request succeeds without a record in the DHT or at a router.
+        /// Whether the request succeeds even if the record couldn't be published to the DHT or to a router.
         allows_offline: bool,
     },
-    /// Make this the key `self`, and keep the former key under another name.
+    /// Install this private key as the node's identity key, named `self`, and keep the previous one under another name.
     SetPeerKey(PrivateKey),
     /// Rename a key.
     RenameKey {
         /// The current name.
         old: String,
-        /// A name that no other key has.
+        /// The new name, which no other key may have.
         new: String,
     },
 }
@@ -107,7 +107,7 @@ pub enum SwarmOperation {
 pub enum SwarmResult {
     /// Why the request failed; see [`failed`](Self::failed).
     Failed(SwarmFailureKind, String),
-    /// The fetch of this pin is recorded.
+    /// The fetch request was recorded for the pin with this id.
     Ordered(PinId),
     /// The status of a fetch.
     Fetch(Box<FetchStatus>),
@@ -117,7 +117,7 @@ pub enum SwarmResult {
     Key(IpnsKey),
     /// An exported key.
     PrivateKey(PrivateKey),
-    /// The value of a name.
+    /// The result of resolving an IPNS name or a DNSLink domain.
     Resolved {
         /// `/ipfs/CID`, possibly followed by a path.
         path: String,
@@ -130,9 +130,9 @@ pub enum SwarmResult {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum SwarmFailureKind {
-    /// The request is wrong.
+    /// The request is invalid.
     Invalid,
-    /// The node has no swarm, or its settings don't allow the request.
+    /// The node's swarm is disabled, or its settings don't allow the request.
     Off,
     /// The key, reference or name wasn't found.
     Absent,
@@ -148,7 +148,7 @@ pub enum SwarmFailureKind {
 pub struct FetchStatus {
     /// The phase of the fetch.
     pub phase: FetchPhase,
-    /// The blocks that the pin covers.
+    /// How many blocks have been pinned so far, and how many are known to remain.
     pub progress: Option<PinProgress>,
     /// A block that the pin waits for.
     #[serde(with = "cid_bytes::optional")]
@@ -168,9 +168,9 @@ pub enum FetchPhase {
     Gone,
     /// The pin is complete.
     Complete,
-    /// The pin is incomplete, and has no fetch.
+    /// The pin is incomplete, and no fetch has been requested for it.
     Unordered,
-    /// This member fetches.
+    /// The fetch is running on the given member.
     Running(NodeId),
     /// The fetch has failed for this reason. The incomplete pin stays.
     Failed(String),
@@ -193,7 +193,7 @@ pub struct IpnsKey {
 pub struct PrivateKey(#[serde(deserialize_with = "bounded::vec::<_, _, PRIVATE_KEY_BYTES_MAX>")] Vec<u8>);
 
 impl SwarmResult {
-    /// A failure, with as much of `cause` as fits.
+    /// Creates a `Failed` response, truncating `cause` to the length limit.
     #[must_use]
     pub fn failed(fault: SwarmFailureKind, cause: &str) -> Self {
         Self::Failed(fault, shortened(cause))
@@ -201,7 +201,8 @@ impl SwarmResult {
 }
 
 impl PrivateKey {
-    /// `None` for too many bytes. Only a node checks the content.
+    /// Wraps the bytes of a private key, or returns `None` if they exceed the size limit. The key itself is validated
+    /// only by the node.
     #[must_use]
     pub fn new(bytes: Vec<u8>) -> Option<Self> {
         (bytes.len() <= PRIVATE_KEY_BYTES_MAX).then_some(Self(bytes))
@@ -220,13 +221,13 @@ impl fmt::Debug for PrivateKey {
     }
 }
 
-/// The maximum number of origins in a fetch request.
+/// The maximum number of origins (addresses of peers to fetch from) in a fetch request.
 pub const ORIGINS_MAX: usize = 20;
 
 /// The maximum number of keys on a page.
 pub const KEYS_MAX: usize = 64;
 
-/// The maximum number of sources that a status names.
+/// The maximum number of queried sources listed in a `FetchStatus`.
 pub const ASKED_MAX: usize = 32;
 
 /// The maximum number of bytes of a private key.

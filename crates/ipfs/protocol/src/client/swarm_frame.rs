@@ -1,4 +1,4 @@
-//! The frames of [`SwarmOperation`] and [`SwarmResult`].
+//! Encodes and decodes [`SwarmOperation`] and [`SwarmResult`] as frames.
 
 use blockraft_types::Position;
 use blockraft_types::frames::frame::{self, DecodeError, EncodeError, Frame};
@@ -10,10 +10,10 @@ use crate::client::response::{WireResponse, WireResult};
 use crate::client::swarm::{ORIGINS_MAX, SwarmOperation, SwarmResult};
 
 impl SwarmOperation {
-    /// Writes a frame.
+    /// Encodes this request as a frame.
     ///
     /// # Errors
-    /// The request has too many origins, or more than 32 KiB.
+    /// Fails if the request has too many origins, or is larger than 32 KiB.
     pub fn encode(&self) -> Result<Frame, EncodeError> {
         if let Self::OrderFetch { origins, .. } | Self::OrderFetchWith { origins, .. } = self {
             frame::at_most("origins", origins.len(), ORIGINS_MAX)?;
@@ -24,10 +24,10 @@ impl SwarmOperation {
         Ok(frame)
     }
 
-    /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
+    /// Decodes a swarm request from a frame received in two parts; see [`decode_parts`](frame::decode_parts).
     ///
     /// # Errors
-    /// The frame has other content.
+    /// Fails if the frame isn't a valid swarm request.
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<Self, DecodeError> {
         match frame::decode_parts(FrameKind::ClientRequest, head, tail)? {
             (WireRequest { operation: WireOperation::Swarm(operation), .. }, tail) if tail.is_empty() => Ok(*operation),
@@ -37,19 +37,20 @@ impl SwarmOperation {
 }
 
 impl SwarmResult {
-    /// Writes a frame, with the position at which the response is true.
+    /// Encodes this response as a frame. `position` is the log position of the state that it reflects.
     ///
     /// # Errors
-    /// More bytes than a frame may hold.
+    /// Fails if the response exceeds the frame size limit.
     pub fn encode(self, position: Position) -> Result<Frame, EncodeError> {
         let response = WireResponse::Answered { position, answer: WireResult::Swarm(Box::new(self)) };
         frame::encode(FrameKind::ClientResponse, &response, Vec::new())
     }
 
-    /// Reads a frame in two parts: see [`decode_parts`](frame::decode_parts).
+    /// Decodes a swarm response from a frame received in two parts; see [`decode_parts`](frame::decode_parts).
     ///
     /// # Errors
-    /// The frame has other content, such as a refusal, which [`Response`](crate::client::Response) reads.
+    /// Fails if the frame isn't a valid swarm response. Decode a refusal with [`Response`](crate::client::Response)
+    /// instead.
     pub fn decode_parts(head: Bytes, tail: Bytes) -> Result<(Position, Self), DecodeError> {
         match frame::decode_parts(FrameKind::ClientResponse, head, tail)? {
             (WireResponse::Answered { position, answer: WireResult::Swarm(result) }, tail) if tail.is_empty() => {

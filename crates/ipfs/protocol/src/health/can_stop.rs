@@ -1,4 +1,4 @@
-//! Whether stopping a member makes anything worse.
+//! Decides whether a member can be stopped without reducing the cluster's availability.
 
 use blockraft_types::{LogIndex, NodeId, Role};
 
@@ -14,11 +14,11 @@ use crate::health::quorum::{is_member, is_quorum, reaches, voters};
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum CanStopDecision {
-    /// Whatever works now also works without the member.
+    /// The member can stop: everything that works now also works without it.
     Yes,
-    /// The cluster needs the member now, for at least one reason.
+    /// The cluster currently needs the member. Contains at least one reason.
     NotNow(Vec<String>),
-    /// The other voters aren't a majority.
+    /// Stopping the member would lose the quorum: the other voters aren't a majority.
     TooFewVoters,
     /// The node isn't a member.
     NoMember,
@@ -30,10 +30,11 @@ pub fn committed(seen: &ClusterObservations) -> Option<LogIndex> {
     leader(seen).map(|leader| leader.commit_index.max(leader.last_applied.index))
 }
 
-/// Whether the other voters that have no problem, have applied `committed` and reach each other are a majority.
+/// Decides whether `node` can stop. It can if a majority remains of voters that are healthy, have applied `committed`
+/// and can reach each other.
 ///
-/// A problem doesn't count if the stop can't make it worse: blocks that all voters lack, and full disks if writes don't
-/// depend on `node`. The only holder of an IPNS key must wait until another member has fetched it.
+/// Problems that stopping `node` can't make worse are ignored: blocks that all voters are missing, and full disks if
+/// writes don't depend on `node`. The only holder of an IPNS key must wait until another member has fetched it.
 ///
 /// While writes are running, followers always trail the leader's current commit index, so pass an earlier result of
 /// [`committed`](fn@committed).
@@ -115,17 +116,18 @@ fn is_needed_for_space(seen: &ClusterObservations, leader: &GroupStatus, node: N
     has_space(node) && is_quorum(leader, has_space)
 }
 
-/// Whether all voters lack the same blocks and no others. Equal counts don't show that: each may have another's block.
+/// Whether all voters are missing exactly the same blocks. Compares digests rather than counts: with equal counts, each
+/// voter might still have the blocks that another is missing.
 fn all_lack_the_same(seen: &ClusterObservations, leader: &GroupStatus) -> bool {
     let mut digests = voters(leader).map(|voter| seen.report(voter)?.health?.unrepairable_digest);
     digests.next().flatten().is_some_and(|first| digests.all(|digest| digest == Some(first)))
 }
 
-/// Describes a lag that is too small to count as a problem, but may include a write that only the stopping member and
-/// the leader have.
+/// Describes how a voter lags behind `committed`, or returns `None` if it has caught up. Even a lag too small to be a
+/// health problem may include a write that only the stopping member and the leader have.
 fn lag(own: Option<&GroupStatus>, leader: &GroupStatus, committed: LogIndex) -> Option<String> {
     let Some(own) = own else { return Some("has not reported its log".to_owned()) };
-    // A new leader's commit index says nothing before an entry of its own term is committed.
+    // Require an applied entry of the leader's term: until one is committed, a new leader's commit index may be stale.
     if own.last_applied.term != leader.term {
         return Some("has not caught up with the current leader".to_owned());
     }

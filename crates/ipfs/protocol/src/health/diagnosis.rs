@@ -13,16 +13,19 @@ use crate::health::quorum::{follows, is_member, reaches};
 /// All problems except a missing quorum, in no particular order.
 pub(crate) fn problems(seen: &ClusterObservations, view: &GroupStatus) -> Vec<HealthProblem> {
     if seen.newest().and_then(replaced_by).is_some() {
-        // The observer sees only the abandoned history, whose view of the others is wrong.
+        // Report only the replacement: the observer sees just the abandoned cluster, whose view of the other nodes is
+        // wrong.
         return vec![HealthProblem::of_cluster(ProblemKind::Replaced)];
     }
     let mut found: Vec<HealthProblem> =
         view.members.iter().flat_map(|member| member_problems(seen, member.node)).collect();
-    // Only a leader certainly knows all new members.
+    // Find removed nodes that still run. A node missing from `view` counts as removed only if it says so itself, or if
+    // `view` is the leader's: a follower may not know all new members yet.
     let others = seen.all_reports().filter(|report| !is_member(view, report.status.node));
     let removed = others.filter(|report| view.role == Role::Leader || report.superseded_by.is_some());
     let mut removed: BTreeMap<_, _> = removed.map(|report| (report.status.node, report.superseded_by)).collect();
-    // Members don't ask removed nodes, but list the ones that they refuse among their peers.
+    // A member acting as the observer doesn't query removed nodes, so also look for them in the members' peer lists,
+    // which include the nodes whose connections were refused.
     for report in members(seen, view) {
         let is_refused = |node| !is_member(view, node) && report.group().is_some_and(|own| !is_member(own, node));
         for peer in report.peers.iter().filter(|peer| is_refused(peer.node)) {
@@ -30,7 +33,7 @@ pub(crate) fn problems(seen: &ClusterObservations, view: &GroupStatus) -> Vec<He
         }
     }
     found.extend(removed.into_iter().map(|(node, by)| problem(view, node, ProblemKind::Removed(by))));
-    // A voter that refuses the others as removed is running.
+    // Don't report a voter as down if it has told other nodes that they were removed: that proves that it is running.
     let is_successor = |node| seen.reports().any(|report| report.superseded_by == Some(node));
     found.retain(|it| !(matches!(it.kind, ProblemKind::Down(_)) && it.node.is_some_and(is_successor)));
     found.extend(cut_off(seen, view));
@@ -62,7 +65,8 @@ pub fn member_problems(seen: &ClusterObservations, node: NodeId) -> Vec<HealthPr
     kinds.into_iter().map(|kind| problem(view, node, kind)).collect()
 }
 
-/// `members admit` needs the address as it is configured, and the observer may know only the IP address.
+/// Returns the address of `node`, preferably as configured on its peers: `members admit` needs that form, and the
+/// observer may know only the IP address.
 pub(crate) fn address_of(seen: &ClusterObservations, node: NodeId) -> Option<String> {
     seen.peer_reports_about(node).find_map(|peer| peer.address.clone()).or_else(|| seen.of(node)?.address.clone())
 }
@@ -95,7 +99,8 @@ pub(crate) const fn store_problem(store: StoreHealth, free_bytes: Option<u64>) -
     }
 }
 
-/// For a member that is far behind, its number of blocks and the cluster's; `None` if the member is nearly up to date.
+/// Returns the catch-up progress of a lagging member, as its block count and the cluster's; `None` if it is nearly up
+/// to date.
 #[must_use]
 pub fn catch_up(seen: &ClusterObservations, node: NodeId) -> Option<(u64, u64)> {
     let report = seen.report(node)?;
@@ -109,7 +114,8 @@ pub fn catch_up(seen: &ClusterObservations, node: NodeId) -> Option<(u64, u64)> 
     Some((done.min(ahead.blocks), ahead.blocks))
 }
 
-/// Members that run but aren't connected to each other. Each pair is reported once, at the member with more such pairs.
+/// Finds running members that aren't connected to each other. Each pair is reported once, as a problem of the member
+/// with more broken connections.
 fn cut_off(seen: &ClusterObservations, view: &GroupStatus) -> Vec<HealthProblem> {
     let settled = members(seen, view).filter(|report| report.status.uptime_ms >= CONNECTED_WITHIN_MS);
     let unreached = |report: &MemberReport| -> Vec<NodeId> {
@@ -135,7 +141,8 @@ fn cut_off(seen: &ClusterObservations, view: &GroupStatus) -> Vec<HealthProblem>
     found
 }
 
-/// Compares the members' clocks with the one that most of them agree with. The observer's clock only breaks ties.
+/// Finds members whose clocks differ too much from the clock that most members agree with. The observer's clock only
+/// breaks ties.
 fn wrong_clocks(seen: &ClusterObservations, view: &GroupStatus) -> Vec<HealthProblem> {
     let clocks = seen.members.iter().filter(|it| is_member(view, it.node)).filter_map(|it| Some((it.node, it.clock?)));
     let differs = |one: ClockOffset, other| one.ahead_of(other).unsigned_abs() > CLOCK_SECONDS_MAX;
@@ -148,7 +155,8 @@ fn wrong_clocks(seen: &ClusterObservations, view: &GroupStatus) -> Vec<HealthPro
     wrong.map(|(node, clock)| problem(view, node, ProblemKind::Clock(clock.ahead_of(usual)))).collect()
 }
 
-/// The text of the catalog alarm, or else of totals that differ at the same log position.
+/// Describes an inconsistency between the members' catalogs, if any: the audit's alarm, or else block totals that
+/// differ at the same log index.
 #[must_use]
 pub fn catalog_fault(seen: &ClusterObservations) -> Option<String> {
     if let Some(alarm) = alarm(seen) {
@@ -175,7 +183,8 @@ fn alarm(seen: &ClusterObservations) -> Option<&CatalogAlarm> {
     seen.newest()?.audit.as_ref().or_else(latest)?.alarm.as_ref()
 }
 
-/// Whether the bucket fails for a member that isn't known to have a local copy of every block in it.
+/// Whether `node` may be unable to read some blocks: it can't access the bucket, and isn't known to have a local copy
+/// of every block stored there.
 pub(crate) fn misses_packed_blocks(seen: &ClusterObservations, node: NodeId) -> bool {
     let fails = |kind: &ProblemKind| matches!(kind, ProblemKind::BucketFailing(nodes) if nodes.contains(&node));
     let lacking_bytes = seen.report(node).and_then(|report| report.bucket.as_ref()?.lacking_bytes);
@@ -200,7 +209,7 @@ fn bucket_problems(seen: &ClusterObservations) -> Vec<ProblemKind> {
     found.into_iter().flatten().collect()
 }
 
-/// The reports of the current members that aren't superseded.
+/// Returns the reports of the current members, except those that have been told that they were removed.
 fn members<'a>(seen: &'a ClusterObservations, view: &'a GroupStatus) -> impl Iterator<Item = &'a MemberReport> + Clone {
     seen.reports().filter(|report| is_member(view, report.status.node) && report.superseded_by.is_none())
 }
@@ -219,8 +228,9 @@ const FAR_ENTRIES: u64 = 1_000;
 const FAR_BLOCKS: u64 = 10_000;
 const FAR_BYTES: u64 = 64 << 20;
 
-/// How long after its start a node has connected to all reachable members.
+/// The time, in milliseconds, that a node gets after startup to connect to the other members before missing connections
+/// are reported.
 const CONNECTED_WITHIN_MS: u64 = 30_000;
 
-/// The largest tolerated clock offset. Synchronized clocks differ by far less.
+/// The largest tolerated clock offset, in seconds. Synchronized clocks differ by far less.
 const CLOCK_SECONDS_MAX: u64 = 60;

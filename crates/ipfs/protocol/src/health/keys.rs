@@ -1,4 +1,5 @@
-//! Finds IPNS keys that no member has, or only one, damaged copies, and names that several keys have.
+//! Finds problems with IPNS keys: keys that no member or only one member has, damaged key files, and duplicate key
+//! names.
 
 use blockraft_types::NodeId;
 
@@ -16,7 +17,8 @@ pub(crate) fn unreplicated_keys(seen: &ClusterObservations, view: &GroupStatus, 
     lacked_by_all(seen, view, Some(node)).into_iter().filter(|id| !may_lack(own, id)).collect()
 }
 
-/// A name that several keys have. Copied key files cause that, and so can keys from release 0.6.0 or earlier.
+/// Returns a key name that is used by more than one key, if any. This can result from copying key files, or from keys
+/// of release 0.6.0 or earlier.
 pub(crate) fn conflicting_key_name(seen: &ClusterObservations, view: &GroupStatus) -> Option<String> {
     view.members.iter().find_map(|member| seen.report(member.node)?.key_conflict.clone())
 }
@@ -45,12 +47,14 @@ fn lacked_by_all(seen: &ClusterObservations, view: &GroupStatus, except: Option<
     keys.into_iter().map(|key| key.id).collect()
 }
 
-/// A full list may leave out further keys that the member lacks.
+/// Whether a member that reported `list` as its missing keys may be missing the key `id`. A list of maximum length may
+/// have been truncated, so any key may be missing then.
 fn may_lack(list: &[MissingKey], id: &str) -> bool {
     list.len() >= IpnsKeyReport::LACKING_MAX || list.iter().any(|key| key.id == id)
 }
 
-/// "the IPNS name k51…", or "the IPNS name k51… and 2 more".
+/// Formats IPNS names for a message: "the IPNS name k51…", or "the IPNS name k51… and 2 more". Returns `None` if there
+/// are none.
 pub(crate) fn first_and_count(names: &[String]) -> Option<String> {
     let (first, others) = names.split_first()?;
     let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };

@@ -1,4 +1,4 @@
-//! How messages refer to members.
+//! Formats member names and ids for health messages.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ impl NodeNames {
         self.0.iter().map(|(node, name)| (*node, name.as_str()))
     }
 
-    /// "db-3 (node 4)", or "node 4" without a name.
+    /// Formats a member for a message: "db-3 (node 4)", or "node 4" if it has no name.
     #[must_use]
     pub fn label(&self, node: NodeId) -> String {
         self.get(node).map_or_else(|| format!("node {node}"), |name| format!("{name} (node {node})"))
@@ -31,7 +31,7 @@ impl NodeNames {
             .map_or_else(|| format!("node {node} (a learner)"), |name| format!("{name} (node {node}, a learner)"))
     }
 
-    /// "node 1, node 2 and node 3".
+    /// Formats several members for a message, as in "node 1, node 2 and node 3".
     pub(crate) fn list(&self, nodes: &[NodeId]) -> String {
         let labels: Vec<String> = nodes.iter().map(|node| self.label(*node)).collect();
         match labels.split_last() {

@@ -1,4 +1,4 @@
-//! The one step that an operator should take next, and its wording.
+//! Chooses the one step that an operator should take next, and formats it as a message.
 
 use core::fmt;
 
@@ -20,7 +20,8 @@ pub enum RecommendedAction {
     StartCluster,
     /// Start or reconnect these voters, which restores the quorum.
     StartVoters(Vec<NodeId>),
-    /// Restart these voters with their original data, since a quorum needs some that run on empty volumes.
+    /// Restart these voters with their original data: there is no quorum without some voters that currently run on
+    /// empty volumes.
     RestoreVolumes(Vec<NodeId>),
     /// Wait for an election.
     AwaitElection,
@@ -37,14 +38,15 @@ pub enum RecommendedAction {
     Start {
         /// The member.
         node: NodeId,
-        /// Whether the member is connected to the cluster, and so may run at a new address.
+        /// Whether other members are connected to it although it doesn't respond to the observer, which suggests a
+        /// changed address.
         may_have_moved: bool,
     },
-    /// Admit a process on an empty volume, or restart it with its volume.
+    /// Admit a node that was started on an empty volume, or restart it with its original volume.
     Admit {
-        /// The member whose address the process has.
+        /// The member at whose address the node with the empty volume is running.
         node: NodeId,
-        /// That address, if known.
+        /// The member's address, if known.
         address: Option<String>,
     },
     /// Check this member's disk, and restart the member.
@@ -57,13 +59,14 @@ pub enum RecommendedAction {
     ConnectToLeader(NodeId),
     /// Rebuild this member's catalog.
     RebuildCatalog(NodeId),
-    /// Export the pinned data, and accept the catalogs' counts.
+    /// Export the pinned data, then run `blockraft scrub --accept-counts`: all catalogs have the same wrong reference
+    /// counts.
     AcceptCounts,
     /// Compare the catalogs.
     CompareCatalogs,
     /// Fix the members' access to the bucket.
     FixBucket,
-    /// Scrub, and add the lost content again.
+    /// Run a scrub to list the lost content, and add that content again.
     AddLostContent,
     /// Correct this member's clock.
     SetClock(NodeId),
@@ -73,33 +76,34 @@ pub enum RecommendedAction {
     CheckAgain,
     /// Check this member's log.
     CheckLog(NodeId),
-    /// Adopt the bucket's old objects.
+    /// Run `blockraft bucket adopt`, which takes over the bucket's objects from before a forced recovery or a takeover.
     AdoptBucket,
     /// Import lost IPNS keys, or give them up.
     ImportKeys,
-    /// Finish undoing a forced recovery, which still fences some members.
+    /// Finish undoing a forced recovery: lift the fence on the members that still consider themselves removed by it.
     LiftFences {
         /// The fenced members.
         nodes: Vec<NodeId>,
-        /// The recovered node.
+        /// The node on which the forced recovery was run.
         by: NodeId,
     },
     /// Wipe and replace a member whose forced recovery was undone.
     ReplaceDisk {
         /// The member.
         node: NodeId,
-        /// Its address, if known.
+        /// The member's address, if known.
         address: Option<String>,
     },
-    /// Force a recovery without these voters, whose own recovery was undone, since the others aren't a majority.
+    /// Run a new forced recovery without these voters: their own forced recovery was undone, and the other voters
+    /// aren't a majority.
     RecoverWithout(Vec<NodeId>),
     /// Rename one of the IPNS keys that have the same name.
     RenameKey,
-    /// Help a member that hasn't replaced its damaged copy of an IPNS key.
+    /// Investigate why a member hasn't replaced its damaged IPNS key file with an intact copy.
     RepairKey,
-    /// Wipe the nodes of a second cluster, and add them to the original one.
+    /// Wipe the nodes that formed a second cluster, and add them to the original cluster.
     Rejoin {
-        /// The nodes that have fenced themselves.
+        /// The nodes of the second cluster, which have fenced themselves and refuse writes.
         nodes: Vec<NodeId>,
         /// A member of the original cluster.
         by: NodeId,
@@ -107,15 +111,15 @@ pub enum RecommendedAction {
 }
 
 impl RecommendedAction {
-    /// The step while nodes run a second cluster, and have fenced themselves.
+    /// Returns the `Rejoin` action if some nodes formed a second cluster and have fenced themselves.
     pub(crate) fn after_split(seen: &ClusterObservations) -> Option<Self> {
         let by = seen.replaced_by()?;
         let fenced = seen.reports().filter(|report| replaced_by(report).is_some());
         Some(Self::Rejoin { nodes: fenced.map(|report| report.status.node).collect(), by })
     }
 
-    /// The step while a member's forced recovery is undone, and its disk isn't replaced yet. It comes before all others,
-    /// which could start that disk or prefer its history.
+    /// Returns the action to take if a member's forced recovery was undone and its disk hasn't been replaced yet. This
+    /// takes priority over the ordinary actions, which could restart the member on that disk or prefer its history.
     pub(crate) fn after_undo(seen: &ClusterObservations, problems: &[HealthProblem], has_quorum: bool) -> Option<Self> {
         let view = seen.view()?;
         let is_undone = |node: &NodeId| {
@@ -129,7 +133,8 @@ impl RecommendedAction {
             return Some(Self::LiftFences { nodes: fenced.map(|report| report.status.node).collect(), by });
         }
         if problems.iter().any(|problem| matches!(problem.kind, ProblemKind::Removed(Some(_)))) {
-            // If another member was recovered later, that recovery decides which members remain.
+            // Fall back to the ordinary actions: if another member was force-recovered later, that recovery decides
+            // which members remain.
             return None;
         }
         if has_quorum || seen.is_up(node) {
@@ -142,7 +147,7 @@ impl RecommendedAction {
         Self::of(&problems.iter().filter(is_other).cloned().collect::<Vec<_>>(), Some(view))
     }
 
-    /// The step that solves the first of the ranked `problems`.
+    /// Returns the action that solves the first of `problems`, which are sorted by urgency.
     pub(crate) fn of(problems: &[HealthProblem], view: Option<&GroupStatus>) -> Option<Self> {
         let (first, others) = problems.split_first()?;
         let node = first.node;
@@ -161,7 +166,8 @@ impl RecommendedAction {
                 Self::StopRemoved { nodes, by: *by }
             }
             ProblemKind::Replaced => Self::UseSuccessor,
-            // A node at a new address dials the other members, but clients don't find it.
+            // If the cluster still reaches the node, it may have moved: from a new address it connects to the other
+            // members, but clients can't find it.
             ProblemKind::Down(_) => Self::Start { node: node?, may_have_moved: reaches(view?, node?) },
             ProblemKind::NotAdmitted(address) => Self::Admit { node: node?, address: address.clone() },
             ProblemKind::DiskFailed | ProblemKind::DiskStalled => Self::CheckDisk(node?),
@@ -177,7 +183,8 @@ impl RecommendedAction {
             ProblemKind::DamagedPacks(_) | ProblemKind::Unrepairable(_) => Self::AddLostContent,
             ProblemKind::Clock(_) => Self::SetClock(node?),
             ProblemKind::LostLogEnd | ProblemKind::CatchingUp(_) | ProblemKind::LacksCopies => {
-                // Waiting for a healthy cluster would only time out.
+                // Don't advise waiting for a healthy cluster while the bucket awaits adoption: that needs the operator,
+                // so the wait would time out.
                 match others.iter().any(|it| it.kind == ProblemKind::AwaitsAdoption) {
                     true => Self::CheckAgain,
                     false => Self::AwaitHealth,
@@ -202,7 +209,8 @@ impl RecommendedAction {
         text
     }
 
-    /// Commands get ids, which are never ambiguous.
+    /// Writes the advice for the operator. The prose uses members' names, but suggested commands use ids, which are
+    /// never ambiguous.
     fn write(&self, f: &mut impl fmt::Write, names: &NodeNames) -> fmt::Result {
         let label = |node: &NodeId| names.label(*node);
         let listed = |nodes: &[NodeId]| names.list(nodes);
@@ -335,7 +343,8 @@ impl RecommendedAction {
     }
 }
 
-/// Without a quorum, no member can be admitted, removed or replaced.
+/// Chooses how to restore a lost quorum. Voters must be restarted, because no member can be admitted, removed or
+/// replaced without a quorum.
 fn restore_quorum(problems: &[HealthProblem], view: &GroupStatus) -> RecommendedAction {
     let voters_with = |has: fn(&ProblemKind) -> bool| -> Vec<NodeId> {
         nodes_with(problems, has).into_iter().filter(|node| voters(view).any(|voter| voter == *node)).collect()
@@ -352,7 +361,8 @@ fn nodes_with(problems: &[HealthProblem], has: fn(&ProblemKind) -> bool) -> Vec<
     problems.iter().filter(|problem| has(&problem.kind)).filter_map(|problem| problem.node).collect()
 }
 
-/// Reports don't tell whether a cluster was created from a secret or by `init`.
+/// The advice for a changed address. It covers both kinds of cluster, because reports don't say whether a cluster was
+/// created from a secret or by `init`.
 const MOVE: &str = "restart the members with the new member list; in a cluster created by `init`, run \
                     `blockraft members move --data DIR --address HOST:PORT`";
 

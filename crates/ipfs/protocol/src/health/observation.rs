@@ -1,4 +1,4 @@
-//! The input of the rules: what an observer, which is a client or a node, learned about each member.
+//! The input of the health assessment: what an observer, which is a client or a node, learned about each member.
 
 use core::time::Duration;
 
@@ -21,11 +21,11 @@ pub struct ClusterObservations {
 pub struct NodeObservation {
     /// The node.
     pub node: NodeId,
-    /// Where the observer looked for the node.
+    /// The address at which the observer tried to reach the node.
     pub address: Option<String>,
     /// The node's report, or the reason why there is none.
     pub report: Result<MemberReport, MissingReportReason>,
-    /// Why the report has only the node's status.
+    /// If the report contains only the node's status: why the rest is missing.
     pub incomplete: Option<String>,
     /// The node's clock, compared with the observer's.
     pub clock: Option<ClockOffset>,
@@ -36,7 +36,7 @@ pub struct NodeObservation {
 pub enum MissingReportReason {
     /// The node does not respond. The cause is `None` if the observer knows nothing more.
     Unreachable(Option<String>),
-    /// A process on an empty volume waits at the node's address.
+    /// The process at the node's address was started on an empty volume, and is waiting to be admitted to the cluster.
     NotAdmitted,
 }
 
@@ -48,17 +48,18 @@ pub struct ClockOffset {
 }
 
 impl ClockOffset {
-    /// The offset of a report that was requested at `sent` and arrived at `received`, both since 1970.
+    /// Computes the clock offset from a report that was requested at `sent` and arrived at `received`. Both are the
+    /// observer's time since 1970.
     #[must_use]
     pub fn of(report: &MemberReport, sent: Duration, received: Duration) -> Option<Self> {
         let signed = |seconds| i64::try_from(seconds).unwrap_or(i64::MAX);
         let clock = signed(report.clock?);
-        // The observer's clock may have been set in between.
+        // Don't assume that `sent` is before `received`: the observer's clock may have been adjusted in between.
         let [one, other] = [sent, received].map(|time| clock.saturating_sub(signed(time.as_secs())));
         Some(Self { min: one.min(other), max: one.max(other) })
     }
 
-    /// The observer's own clock.
+    /// No offset, as for the observer's own clock.
     pub const ZERO: Self = Self { min: 0, max: 0 };
 
     /// The seconds by which this clock is certainly ahead of `other`; negative if it is behind.
@@ -68,7 +69,7 @@ impl ClockOffset {
 }
 
 impl NodeObservation {
-    /// An observation without an address and a clock.
+    /// Creates an observation without an address or a clock offset.
     #[must_use]
     pub const fn new(node: NodeId, report: Result<MemberReport, MissingReportReason>) -> Self {
         Self { node, address: None, report, incomplete: None, clock: None }
@@ -82,15 +83,18 @@ impl ClusterObservations {
         self.members.iter().find(|member| member.node == node)
     }
 
-    /// The report of one node, unless the node runs on a forced recovery that was undone.
+    /// Returns the report of `node`. A report from a node that still runs with the state of an undone forced recovery
+    /// is ignored.
     #[must_use]
     pub fn report(&self, node: NodeId) -> Option<&MemberReport> {
         self.of(node)?.report.as_ref().ok().filter(|report| !self.is_undone(report))
     }
 
-    /// The report that is furthest ahead: of nodes that know a leader, the highest term, then the highest commit index.
+    /// Returns the most up-to-date report. It prefers nodes that know a leader, then the highest term, then the highest
+    /// commit index.
     ///
-    /// If a node says that it was superseded, and its successor responds, only the successor's members count.
+    /// If a node reports that a voter told it of its removal, and that voter responds, only the members of that voter's
+    /// cluster are considered.
     #[must_use]
     pub fn newest(&self) -> Option<&MemberReport> {
         let successors = self.reports().filter_map(|report| self.group(report.superseded_by?));
@@ -101,7 +105,7 @@ impl ClusterObservations {
         current.max_by_key(|report| report.group().map(|it| (it.leader.is_some(), it.term, it.commit_index)))
     }
 
-    /// The bucket in the view of the [newest](Self::newest) report.
+    /// Returns the bucket status from the [newest](Self::newest) report.
     #[must_use]
     pub fn bucket(&self) -> Option<&BucketStatus> {
         self.newest()?.bucket.as_ref()
@@ -109,13 +113,14 @@ impl ClusterObservations {
 
     /// Whether only a linearizable read can tell if there is a quorum.
     ///
-    /// Silent members may be down, or only out of the observer's reach, and the others take seconds to notice.
+    /// Members that didn't respond may be down, or just unreachable for the observer, and the other members take
+    /// seconds to notice a failure.
     #[must_use]
     pub fn needs_read(&self) -> bool {
         self.view().is_some_and(|view| view.leader.is_some() && !is_quorum(view, |node| self.is_up(node)))
     }
 
-    /// A copy without the texts of errors, which may describe the operator's network.
+    /// Returns a copy without the connection error messages, which may reveal details of the operator's network.
     #[must_use]
     pub fn without_causes(&self) -> Self {
         let mut copy = self.clone();
@@ -129,13 +134,13 @@ impl ClusterObservations {
         copy
     }
 
-    /// Whether the report comes from the cluster of a forced recovery that a member has undone.
+    /// Whether `report` comes from a cluster that was created by a forced recovery, which some member has since undone.
     pub(crate) fn is_undone(&self, report: &MemberReport) -> bool {
         self.all_reports().any(|other| Self::has_undone(other, report))
     }
 
-    /// Whether `member` has undone the forced recovery behind the cluster of `recovered`. Such a cluster has the
-    /// recovered node and a later term, but not that member.
+    /// Whether `member` has undone the forced recovery that created the cluster reported by `recovered`. Such a cluster
+    /// includes the recovered node but not `member`, and has a later term.
     #[must_use]
     pub fn has_undone(member: &MemberReport, recovered: &MemberReport) -> bool {
         let Some(group) = recovered.group() else { return false };
@@ -156,7 +161,8 @@ impl ClusterObservations {
         self.report(node)?.group()
     }
 
-    /// The status that decides who is a member: the newest leader's own, or else that of the newest report.
+    /// Returns the group status used as the authoritative member list: the leader's own if available, or else that of
+    /// the newest report.
     pub(crate) fn view(&self) -> Option<&GroupStatus> {
         let newest = self.newest()?.group()?;
         let leader = newest.leader.and_then(|leader| self.group(leader));
@@ -172,20 +178,21 @@ impl ClusterObservations {
         self.report(node)?.superseded_by
     }
 
-    /// A node from a different cluster history, if a responding node has fenced itself because of it.
+    /// If a responding node has fenced itself after meeting a node with a different cluster history, returns that other
+    /// node.
     #[must_use]
     pub fn replaced_by(&self) -> Option<NodeId> {
         self.reports().find_map(replaced_by)
     }
 
-    /// What the other nodes say about `node`.
+    /// Returns the other nodes' reports on their connections to `node`.
     pub(crate) fn peer_reports_about(&self, node: NodeId) -> impl Iterator<Item = &PeerReport> {
         self.reports().flat_map(|report| &report.peers).filter(move |peer| peer.node == node)
     }
 }
 
-/// The node from a different cluster history that caused this node to fence itself. An ordinary removal is reported by
-/// a member instead.
+/// If the reporting node has fenced itself after meeting a node with a different cluster history, returns that other
+/// node. After an ordinary removal, `superseded_by` is a member of the node's own group, and the result is `None`.
 pub(crate) fn replaced_by(report: &MemberReport) -> Option<NodeId> {
     report.superseded_by.filter(|by| report.group().is_some_and(|own| !is_member(own, *by)))
 }

@@ -1,4 +1,4 @@
-//! The problems of a cluster, their rank and their wording.
+//! The problems that a cluster can have, with their priorities and messages.
 
 use core::fmt;
 
@@ -28,17 +28,20 @@ pub enum ProblemKind {
     TooFewVoters,
     /// A majority responds, but follows no leader.
     NoLeader,
-    /// The node runs although it was removed, as reported by this voter if known.
+    /// The node is still running although it was removed from the cluster. Contains the voter that reported the
+    /// removal, if known.
     Removed(Option<NodeId>),
-    /// Another cluster has taken over the bucket, or the bucket has a newer history.
+    /// This cluster has been replaced: another cluster has taken over its bucket, or the bucket contains a newer
+    /// history than the cluster's own.
     Replaced,
     /// The node does not respond, for this cause if known.
     Down(Option<String>),
-    /// A process on an empty volume waits at the node's address, which is given if known.
+    /// The process at the node's address was started on an empty volume, and is waiting to be admitted. Contains the
+    /// address, if known.
     NotAdmitted(Option<String>),
     /// The block store has failed.
     DiskFailed,
-    /// The block store finishes no writes.
+    /// The block store has stalled: its writes don't complete.
     DiskStalled,
     /// The disk is full, with this many free bytes if known.
     DiskFull(Option<u64>),
@@ -46,9 +49,10 @@ pub enum ProblemKind {
     CutOff(Vec<NodeId>, Option<String>),
     /// The node does not follow the current leader, for this cause if known.
     NotFollowing(Option<String>),
-    /// The catalogs differ. Without an alarm, only their totals show it.
+    /// The members' catalogs are inconsistent. Contains the audit's alarm, or `None` if only differing block totals
+    /// reveal the problem.
     Catalogs(Option<CatalogAlarm>),
-    /// These members fail to use the bucket.
+    /// These members can't access the bucket.
     BucketFailing(Vec<NodeId>),
     /// This many packs in the bucket are missing or damaged.
     DamagedPacks(u64),
@@ -58,18 +62,20 @@ pub enum ProblemKind {
     Clock(i64),
     /// The node lost the end of its log.
     LostLogEnd,
-    /// The node is far behind. If known, it has the first number of blocks out of the second.
+    /// The node is far behind. Contains its block count and the cluster's, if known.
     CatchingUp(Option<(u64, u64)>),
     /// The node is looking for missing blocks, or repairing them.
     LacksCopies,
-    /// The node reported only its status, for this cause.
+    /// The node reported its status but not its health. Contains the cause.
     HealthUnknown(String),
-    /// The bucket keeps the objects from before a forced recovery or a takeover.
+    /// The bucket retains objects from before a forced recovery or a takeover, until the operator runs
+    /// `blockraft bucket adopt`.
     AwaitsAdoption,
 }
 
 impl ProblemKind {
-    /// Problems with a lower rank are solved first: they cause the later ones, or prevent their fixes.
+    /// Returns the problem's priority. Lower ranks are solved first, because they cause the higher-ranked problems or
+    /// prevent their fixes.
     pub(crate) const fn rank(&self) -> u8 {
         match self {
             Self::Removed(Some(_)) => 0,
@@ -101,7 +107,7 @@ impl HealthProblem {
         Self { node: None, is_learner: false, kind }
     }
 
-    /// The problem in words, with the members' names.
+    /// Formats the problem as a message, using the members' names.
     #[must_use]
     pub fn describe(&self, names: &NodeNames) -> String {
         let mut text = match self.node {

@@ -1,9 +1,10 @@
-//! Counts voters, on both sides of a membership change.
+//! Quorum arithmetic for health checks. During a membership change, both the old and the new voters need a majority.
 
 use crate::client::{Connection, GroupStatus, MemberKind};
 use blockraft_types::NodeId;
 
-/// How many of the counted voters can fail while the rest are still a majority; `None` if they already aren't one.
+/// Returns how many of the voters selected by `counts` can fail while the rest are still a majority; `None` if they
+/// already aren't one.
 pub(crate) fn spare_voters(view: &GroupStatus, counts: impl Fn(NodeId) -> bool) -> Option<usize> {
     let spare = |side| {
         let voters = view.members.iter().filter(|member| [MemberKind::Voter, side].contains(&member.kind));
@@ -13,7 +14,7 @@ pub(crate) fn spare_voters(view: &GroupStatus, counts: impl Fn(NodeId) -> bool) 
     Some(spare(MemberKind::Joining)?.min(spare(MemberKind::Leaving)?))
 }
 
-/// Whether the members that count are a majority of the new voters and of the old voters.
+/// Whether the members selected by `counts` include a majority of the new voters and of the old voters.
 pub(crate) fn is_quorum(view: &GroupStatus, counts: impl Fn(NodeId) -> bool) -> bool {
     spare_voters(view, counts).is_some()
 }
@@ -26,7 +27,7 @@ pub(crate) fn is_member(view: &GroupStatus, node: NodeId) -> bool {
     view.members.iter().any(|member| member.node == node)
 }
 
-/// Whether the node with this view is connected to `node`, or is `node`.
+/// Whether the node that reported `view` is connected to `node`, or is `node` itself.
 pub(crate) fn reaches(view: &GroupStatus, node: NodeId) -> bool {
     view.members.iter().any(|member| member.node == node && member.connection != Connection::Down)
 }

@@ -14,17 +14,17 @@ use crate::health::quorum::{is_member, is_quorum};
 pub struct ReadinessInputs {
     /// The node's status.
     pub group: GroupStatus,
-    /// The voter that reports this node as removed.
+    /// The voter that told this node that it has been removed from the cluster, if any.
     pub superseded_by: Option<NodeId>,
     /// The state of the node's block store.
     pub store: StoreHealth,
-    /// The members whose block stores are known to take no writes.
+    /// The members whose block stores are known not to accept writes.
     pub unwritable: Vec<NodeId>,
     /// Whether the node can't read the bucket while other members can.
     pub lacks_bucket_alone: bool,
-    /// Whether the cluster was replaced; `None` until the node has checked the bucket.
+    /// Whether another cluster has replaced this one; `None` until the node has checked the bucket.
     pub is_replaced: Option<bool>,
-    /// The result of a linearizable read, including the wait for the cluster's settings.
+    /// The result of a test linearizable read, which includes waiting for the cluster-wide settings.
     pub read: Result<(), String>,
 }
 
@@ -32,7 +32,8 @@ impl ReadinessInputs {
     /// Checks whether the node is ready.
     ///
     /// # Errors
-    /// The reason why the node isn't ready. Anybody may ask for it, so it names no address and no bucket error.
+    /// Returns why the node isn't ready. The message is available without authentication, so it includes no addresses
+    /// or bucket errors.
     pub fn check(&self) -> Result<(), String> {
         if self.superseded_by.is_some_and(|by| !is_member(&self.group, by)) {
             return Err(ProblemKind::Replaced.to_string());
@@ -43,7 +44,8 @@ impl ReadinessInputs {
         if self.group.leader.is_none() {
             return Err("the node knows no leader".to_owned());
         }
-        // If the others can't accept writes either, taking this node out of service would only stop its reads.
+        // An unwritable store makes this node unready only if the other members can still accept writes. Otherwise,
+        // taking it out of service would just stop its reads too.
         let takes_writes = |node| {
             let is_up = self.group.members.iter().any(|it| it.node == node && it.connection == Connection::Up);
             is_up && !self.unwritable.contains(&node)

@@ -14,9 +14,10 @@ use crate::health::observation::ClusterObservations;
 pub enum MemberRemovalDecision {
     /// The remaining members have everything that the removed ones may have.
     Safe,
-    /// No loss is known, but no remaining member has shown yet that it has all blocks, or which keys it has.
+    /// Too early to tell: no data loss is known, but the remaining members haven't yet shown that one of them has all
+    /// blocks, or which IPNS keys they have.
     Undecided,
-    /// The removed members may have the last copy of something, for this reason.
+    /// The removed members may have the last copy of a block or an IPNS key. Contains the explanation.
     LastCopy(String),
 }
 
@@ -27,16 +28,19 @@ pub fn furthest_applied(seen: &ClusterObservations) -> LogIndex {
     members.filter_map(|member| Some(seen.group(member.node)?.last_applied.index)).max().unwrap_or(LogIndex(0))
 }
 
-/// Whether one remaining member has applied `applied` and lacks no block that the `removed` members may have, and
-/// whether some remaining member has each of their IPNS keys. A member that doesn't respond may have anything.
+/// Decides whether the `removed` members can be removed without data loss. One remaining member must have applied
+/// `applied` and have every block that they may have, and each of their IPNS keys must be on some remaining member. A
+/// removed member that doesn't respond may have any block or key.
 ///
-/// Under writes, one member is always ahead of the others, so pass an earlier result of [`furthest_applied`].
+/// While writes are running, one member is always ahead of the others, so pass an earlier result of
+/// [`furthest_applied`].
 #[must_use]
 pub fn can_remove(seen: &ClusterObservations, removed: &BTreeSet<NodeId>, applied: LogIndex) -> MemberRemovalDecision {
     let Some(view) = seen.view() else { return MemberRemovalDecision::Undecided };
     let (leaving, staying): (Vec<NodeId>, Vec<NodeId>) =
         view.members.iter().map(|member| member.node).partition(|node| removed.contains(node));
-    // The leader refuses to remove all members.
+    // Nothing can be lost if no member leaves. Removing all members needs no check either, because the leader refuses
+    // it.
     if leaving.is_empty() || staying.is_empty() {
         return MemberRemovalDecision::Safe;
     }
@@ -60,7 +64,8 @@ pub fn can_remove(seen: &ClusterObservations, removed: &BTreeSet<NodeId>, applie
             "{who} may have the last good copy of {blocks} {noun} that node {node} lacks"
         ));
     }
-    // A member whose swarm has just started reports no keys yet. It may have all of them, or none.
+    // Leave out remaining members that don't report their keys, as just after their swarm has started: they may have
+    // all keys or none.
     let reports_keys = |node: &NodeId| seen.report(*node).is_some_and(|report| report.keys.is_some());
     let mut known = view.clone();
     known.members.retain(|member| leaving.contains(&member.node) || reports_keys(&member.node));

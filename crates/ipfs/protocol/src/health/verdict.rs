@@ -16,7 +16,7 @@ use crate::health::quorum::{follows, is_quorum, reaches, spare_voters, voters};
 /// The health of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HealthVerdict {
-    /// The verdict in a word.
+    /// The overall state: healthy, degraded or no quorum.
     pub state: HealthState,
     /// How many more voters can fail, whichever they are, before writes stop or a block may be unreadable.
     pub tolerates: u64,
@@ -25,9 +25,10 @@ pub struct HealthVerdict {
     /// What to do about the first problem, without a final full stop.
     pub next_step: Option<String>,
     step: Option<RecommendedAction>,
-    /// The IPNS names without a key. They aren't among the problems, because [`ProblemKind`] is exhaustive.
+    /// The IPNS names whose key no responding member has. They are separate from `problems`, because [`ProblemKind`] is
+    /// exhaustive and can't get new variants.
     keyless: Vec<String>,
-    /// A name that several IPNS keys have.
+    /// A key name that is used by more than one IPNS key, if there is such a conflict.
     key_conflict: Option<String>,
     /// The members with a damaged copy of an IPNS key, and its IPNS name.
     damaged_keys: Vec<(NodeId, String)>,
@@ -51,7 +52,7 @@ impl HealthState {
     /// All states, from the best to the worst.
     pub const ALL: [Self; 3] = [Self::Healthy, Self::Degraded, Self::NoQuorum];
 
-    /// The word that all front ends show.
+    /// Returns the state's name as all user interfaces display it.
     #[must_use]
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -63,14 +64,14 @@ impl HealthState {
 }
 
 impl HealthVerdict {
-    /// Applies the rules.
+    /// Assesses the cluster's health from the members' reports.
     #[must_use]
     pub fn of(seen: &ClusterObservations) -> Self {
         let view = seen.view().filter(|view| !view.members.is_empty());
         let leader = view.and_then(|view| leader_with_quorum(seen, view));
         let mut problems = view.map(|view| problems(seen, view)).unwrap_or_default();
         if leader.is_none() {
-            // There is no current leader to follow.
+            // Without a leader, it isn't a member's fault that it follows none, so report the missing quorum instead.
             problems.retain(|problem| !matches!(problem.kind, ProblemKind::NotFollowing(_)));
             problems.extend(missing_quorum(seen, view).map(HealthProblem::of_cluster));
         }
@@ -91,11 +92,13 @@ impl HealthVerdict {
             .or_else(|| RecommendedAction::after_undo(seen, &problems, leader.is_some()))
             .or_else(|| RecommendedAction::of(&problems, view));
         let step = match step {
-            // Missing keys come first: IPNS names expire, while an adoption can wait.
+            // Importing missing keys takes priority over `bucket adopt`: published IPNS names expire, while the bucket
+            // can wait.
             None | Some(RecommendedAction::AdoptBucket) if !keyless.is_empty() => Some(RecommendedAction::ImportKeys),
             None if !damaged_keys.is_empty() => Some(RecommendedAction::RepairKey),
             None if key_conflict.is_some() => Some(RecommendedAction::RenameKey),
-            // Waiting for a healthy cluster would only time out.
+            // Don't advise waiting for a healthy cluster: missing or conflicting keys need the operator, so the wait
+            // would time out.
             Some(RecommendedAction::AwaitHealth) if !keyless.is_empty() || key_conflict.is_some() => {
                 Some(RecommendedAction::CheckAgain)
             }
@@ -122,14 +125,14 @@ impl HealthVerdict {
         Self { next_step: self.step.as_ref().map(|step| step.describe(&names)), names, ..self }
     }
 
-    /// The value that [`next_step`](Self::next_step) puts into words.
+    /// Returns the recommended action as an enum; [`next_step`](Self::next_step) is its text.
     #[must_use]
     pub const fn step(&self) -> Option<&RecommendedAction> {
         self.step.as_ref()
     }
 
-    /// The text of everything that is wrong, with the affected node: the [`problems`](Self::problems), then IPNS names
-    /// without a key, a name of several keys, and damaged key files.
+    /// Returns a message for everything that is wrong, each with the affected node: the [`problems`](Self::problems),
+    /// then missing IPNS keys, a duplicate key name, and damaged key files.
     #[must_use]
     pub fn findings(&self) -> Vec<(Option<NodeId>, String)> {
         let keyless =
@@ -153,7 +156,8 @@ impl HealthVerdict {
         self.state == HealthState::NoQuorum || self.problems.iter().any(refuses)
     }
 
-    /// The problems, or else the members and their leader, without a final full stop.
+    /// Returns a one-line summary without a final full stop: the problems, or if there are none, the member count and
+    /// the leader.
     #[must_use]
     pub fn summary(&self) -> String {
         let findings: Vec<String> = self.findings().into_iter().map(|(_, text)| text).collect();
@@ -189,8 +193,11 @@ impl fmt::Display for HealthVerdict {
     }
 }
 
-/// A leader without a majority steps down within an election timeout or two, and its followers then forget it. So a
-/// member that doesn't respond to the observer counts for the leader, unless the leader is disconnected from it too.
+/// Returns the leader, if a majority of the voters follow it.
+///
+/// A member that doesn't respond to the observer still counts as following, unless the leader is disconnected from it
+/// too. This works because a leader without a majority steps down within an election timeout or two, and its followers
+/// then forget it.
 fn leader_with_quorum(seen: &ClusterObservations, view: &GroupStatus) -> Option<NodeId> {
     let leader = view.leader.filter(|_| !seen.has_read_failed)?;
     let counts = |node| match seen.group(node) {
@@ -200,7 +207,8 @@ fn leader_with_quorum(seen: &ClusterObservations, view: &GroupStatus) -> Option<
     (counts(leader) && is_quorum(view, counts)).then_some(leader)
 }
 
-/// `None` if members are superseded: they are the cause, and the cluster that removed them may be working.
+/// Returns the problem that explains why there is no quorum. Returns `None` if some voters have been told that they
+/// were removed: that is the cause, and the cluster that removed them may be working.
 fn missing_quorum(seen: &ClusterObservations, view: Option<&GroupStatus>) -> Option<ProblemKind> {
     let Some(view) = view else { return Some(ProblemKind::NoMembers) };
     if voters(view).any(|node| seen.superseded_by(node).is_some()) {

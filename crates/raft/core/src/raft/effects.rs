@@ -1,4 +1,4 @@
-//! Hands out the effects of a member, and takes their buffers back.
+//! Returns a member's pending effects to the caller, and takes emptied buffers back for reuse.
 
 use alloc::vec::Vec;
 
@@ -32,7 +32,8 @@ impl Raft {
     /// with a capacity of more than 4,096 items. Spare buffers affect neither behaviour nor `Eq` and `Hash`.
     #[must_use = "`ready` has new effects only if the result is `true`"]
     pub fn refill_ready(&mut self, ready: &mut Ready) -> bool {
-        // Take the batch first, since a leader sends only entries that the caller has been given.
+        // Take the persist batch before queuing appends: a leader sends only entries that have been given to the caller
+        // to persist.
         let persist = self.member.take_persist();
         if let RoleState::Leader(leader) = &mut self.role {
             leader.send_due(&mut self.member);
@@ -63,7 +64,7 @@ impl Raft {
         self.member.durability.recycle(heads);
     }
 
-    /// Takes the buffer of a range back for a later range. The caller must still report whether the range was sent.
+    /// Takes back the buffer of an `AppendRange` for reuse. The caller must still report whether the range was sent.
     pub fn recycle_range(&mut self, range: AppendRange) {
         self.member.outbox.term_buffers.keep(range.terms);
     }

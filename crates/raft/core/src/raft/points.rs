@@ -6,7 +6,7 @@ use crate::log_point::PositionWithDigest;
 use crate::raft::Raft;
 
 impl Raft {
-    /// The point before the first entry, up to which the log is compacted.
+    /// Returns the position and digest just before the first entry; the log is compacted up to there.
     #[must_use]
     pub const fn anchor(&self) -> PositionWithDigest {
         self.member.log.anchor()
@@ -18,7 +18,8 @@ impl Raft {
         self.member.log.term_at(index)
     }
 
-    /// The position and digest of the entry at `index`. The core keeps the digests from about the commit index on.
+    /// The position and digest of the entry at `index`. `None` if the digest isn't in memory: the core keeps digests
+    /// only from about the commit index onwards.
     #[must_use]
     pub fn point_at(&self, index: LogIndex) -> Option<PositionWithDigest> {
         let position = Position { term: self.term_at(index)?, index };

@@ -1,4 +1,4 @@
-//! The log events for a replica's alarms.
+//! Logs a replica's alarms as tracing events.
 
 use tracing::{error, warn};
 
@@ -45,5 +45,5 @@ pub(super) fn trace_alarm(alarm: &DriverAlarm, own: MemberHealthReport, strands_
     }
 }
 
-/// The target of the loop's other events, which users' filters name.
+/// The tracing target of alarms. It is the same as for the loop's other events, because users' log filters refer to it.
 const TARGET: &str = "blockraft_driver::driver";

@@ -70,7 +70,7 @@ impl Driver {
                 let Some(next_tick) = polled.run_interleaved(context.waker()) else { return Poll::Ready(()) };
                 if has_rung {
                     timer.set(sleep_until(next_tick));
-                    // The next poll starts the new timer.
+                    // Request another poll, because the new timer registers its waker only when it is first polled.
                     context.waker().wake_by_ref();
                 }
                 Poll::Pending
@@ -92,7 +92,7 @@ pub struct DriverFutureOptions {
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum ApplyMode {
-    /// In the loop, so it must never block.
+    /// In the driver loop, so the state machine must never block.
     InLoop,
     /// On the thread `apply`, where it may block. The loop applies only entries that are [quick](StateMachine::is_quick).
     ///
@@ -111,7 +111,7 @@ impl DriverFutureOptions {
         Self { apply, now: Instant::now }
     }
 
-    /// Makes `now` the loop's only clock, for virtual time.
+    /// Makes the loop read the time from `now` instead of the system clock, for example to run in virtual time.
     #[must_use]
     pub const fn with_clock(mut self, now: fn() -> Instant) -> Self {
         self.now = now;
@@ -143,8 +143,8 @@ impl<O: Send + 'static, G: AppendGate> DriverLoopFuture<O, G> {
                     return ControlFlow::Continue(());
                 }
             }
-            // A busy loop queues up behind the other tasks, whose proposals then share a batch. After a wake-up by
-            // the first proposal, a runtime may run the loop ahead of those tasks.
+            // Yield to the other tasks when busy, so that their proposals share one batch. If the loop waited for the
+            // next proposal to wake it instead, the runtime might run it ahead of those tasks.
             waker.wake_by_ref();
             ControlFlow::Continue(())
         }));
@@ -160,8 +160,8 @@ impl<O: Send + 'static, G: AppendGate> DriverLoopFuture<O, G> {
         if !matches!(apply, ApplyThread::Own { .. }) {
             return end(raft, apply, reason);
         }
-        // Stopping waits for the state machine's disk, so it runs on the async runtime only if no thread can be
-        // started.
+        // Stop on a new thread, because stopping blocks on the state machine's disk I/O. The channel returns the state
+        // if that thread can't be started, and only then does stopping block the async runtime.
         let (persisted, received) = mpsc::channel();
         drop(Builder::new().name("raft".into()).spawn(move || {
             if let Ok((raft, apply, reason)) = received.recv() {
@@ -180,5 +180,6 @@ impl<O: Send + 'static, G: AppendGate> Drop for DriverLoopFuture<O, G> {
     }
 }
 
-/// One iteration for the waiting items, and one for the resulting reports from the log and the state machine.
+/// Maximum loop iterations per poll: one for the queued items, and one for the resulting reports from the log and the
+/// state machine.
 const TURNS_PER_POLL: usize = 2;

@@ -1,4 +1,4 @@
-//! The calls that tell a driver who should lead.
+//! The `DriverHandle` methods that influence which member leads.
 
 use blockraft_types::{NodeId, Term};
 

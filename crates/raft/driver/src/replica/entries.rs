@@ -1,4 +1,5 @@
-//! Joins the heads of the core with their bodies, for the log and for the state machine.
+//! Combines the entry metadata from the core with the entry bodies, for writing to the log and for applying to the
+//! state machine.
 
 use blockraft_core::ready::CommittedRange;
 use blockraft_core::{PersistBatch, PositionWithDigest, ProposalTicket};
@@ -40,7 +41,8 @@ impl<G: AppendGate> Replica<G> {
         self.writes.push(reset, LogWriteBatch { ticket, hard_state, truncate_from, entries }, &mut self.effects);
     }
 
-    /// Builds the entry for a head from the core. The body is always stored before the entry is passed to the core.
+    /// Builds the full entry for the metadata `head` from the core. The body is always available, because it is stored
+    /// before its entry is passed to the core.
     fn entry(&mut self, head: EntryMetadata, proposed: &mut Vec<(ProposalTicket, Position)>) -> Entry {
         let position = head.position;
         if let Some(entry) = self.cache.get(position.index).filter(|entry| entry.head == head) {

@@ -19,11 +19,12 @@ impl<G: AppendGate> Replica<G> {
     /// Notes that the entry at `index` can't be read. Returns whether an alarm is due.
     pub(super) fn note_damage(&mut self, index: LogIndex, error: &str) -> bool {
         self.gate.observe(LogEvent::Unreadable(index));
-        // A compaction or a snapshot may have overtaken the read.
+        // Ignore the damage if a compaction or a snapshot has removed the entry since the read was requested.
         index > self.compaction.anchor() && self.damage.add(self.tick, index, error.to_owned())
     }
 
-    /// Handles a compaction that failed at its last entry, which a log store reads to get the new anchor.
+    /// Handles a compaction that failed because the last entry to drop is unreadable. A log store has to read that
+    /// entry to get the log's new anchor.
     pub(super) fn compaction_refused(&mut self, index: LogIndex, what: String) {
         self.compaction.give_up();
         if self.note_damage(index, &what) {
@@ -40,7 +41,8 @@ impl<G: AppendGate> Replica<G> {
         goals.into_iter().find(|goal| *goal > first)
     }
 
-    /// Makes the core offer a snapshot to stranded followers although the log store still has the damaged entry.
+    /// Makes the core offer a snapshot to followers that are blocked on a damaged entry, without waiting for the log
+    /// store to drop that entry.
     ///
     /// A compaction can be slow or fail. It is impossible if the damaged entry is the last committed one, and then no
     /// later entry is committed while the quorum needs the follower.
@@ -55,20 +57,22 @@ impl<G: AppendGate> Replica<G> {
         self.damage.forget_followers();
     }
 
-    /// `limit`, lowered so that the followers that are past the entry `damaged` need no snapshot.
+    /// Returns the compaction limit `limit`, lowered so that followers that have already stored entries beyond
+    /// `damaged` won't need a snapshot.
     fn sparing_followers(&self, damaged: LogIndex, limit: LogIndex) -> LogIndex {
         let stored = self.raft.status().progress.into_values().map(|progress| progress.match_index);
         stored.filter(|index| *index > damaged).fold(limit, LogIndex::min)
     }
 
-    /// The entry at `index` as an anchor, if that needs no read.
+    /// Returns the position and digest of the entry at `index`, if they are known without reading the log.
     fn anchor_at(&self, index: LogIndex) -> Option<Anchor> {
         let known = self.raft.point_at(index).map(|PositionWithDigest { position, chain }| Anchor { position, chain });
         let cached = self.cache.get(index).map(|it| Anchor { position: it.head.position, chain: it.head.chain });
         known.or(cached).or_else(|| self.first_applied.filter(|anchor| anchor.position.index == index))
     }
 
-    /// Makes the log begin after `anchor`: from now on, no entry up to `anchor` is sent.
+    /// Tells the core that the log starts after `anchor`, so that no entry up to `anchor` is sent to followers any
+    /// more.
     pub(super) fn begin_log_after(&mut self, anchor: Anchor) {
         if anchor.position.index >= self.raft.anchor().position.index {
             self.ranges.set_anchor(anchor);
@@ -77,5 +81,6 @@ impl<G: AppendGate> Replica<G> {
     }
 }
 
-/// How long to wait for a handover or a successful read, which are both cheaper than a snapshot.
+/// Ticks to wait before compacting away a damaged entry. Meanwhile a leadership transfer or a repeated read may
+/// succeed, and both are cheaper than a snapshot.
 const HEALING_TICKS: u64 = 50;

@@ -1,4 +1,5 @@
-//! Keeps the log within its limit: a leader refuses proposals first, and then a follower holds back appends.
+//! Keeps the log within its size limit: a leader refuses proposals near the limit, and a follower delays appends at the
+//! limit.
 
 use blockraft_types::{Entry, NodeId, Role};
 
@@ -8,7 +9,7 @@ use crate::gate::{AppendGate, LogEvent};
 use crate::replica::Replica;
 
 impl<G: AppendGate> Replica<G> {
-    /// The condition that this member reports to its leader.
+    /// Returns the health report that this member sends to its leader.
     pub(crate) fn condition(&self) -> MemberHealthReport {
         MemberHealthReport {
             applied: self.backlog.applied(),
@@ -50,7 +51,8 @@ impl<G: AppendGate> Replica<G> {
         self.release_if_there_is_space();
     }
 
-    /// For how many ticks the log has been nearly full, beyond the time that a compaction may take.
+    /// Returns for how many ticks the log has been nearly full beyond the grace period allowed for a compaction; `None`
+    /// if it isn't nearly full, or the grace period hasn't ended.
     pub(super) fn ticks_past_tolerance(&self) -> Option<u64> {
         self.tick.checked_sub(self.backpressure.full_since? + self.reports.tolerance)
     }
@@ -59,15 +61,16 @@ impl<G: AppendGate> Replica<G> {
         !self.backpressure.quorum_is_full && !self.is_log_nearly_full()
     }
 
-    /// How many of `entries` may enter the log now; `None` if the gate decides.
+    /// Returns how many of `entries` the log's size limit allows now; `None` if it allows all of them.
     ///
-    /// A full log takes entries without bodies, so that elections and membership changes continue.
+    /// A full log still accepts entries without bodies, so that elections and membership changes continue.
     pub(super) fn admitted_by_limit(&self, entries: &[Entry]) -> Option<usize> {
         let needs_no_space = |entry: &&Entry| entry.body.is_empty() || self.in_log(entry);
         self.is_log_full().then(|| entries.iter().take_while(needs_no_space).count()).filter(|n| *n < entries.len())
     }
 
-    /// Asks the limit and then the gate how many of `entries`, which have just arrived, may enter the log.
+    /// Returns how many of the newly arrived `entries` may enter the log, checking first the log's size limit and then
+    /// the gate.
     pub(super) fn admit_arrived(&mut self, entries: &[Entry]) -> usize {
         let allowed = self.admitted_by_limit(entries);
         let (admitted, holds_appends) = admit(&mut self.gate, entries, allowed);
@@ -78,7 +81,8 @@ impl<G: AppendGate> Replica<G> {
         admitted
     }
 
-    /// As [`admit_arrived`](Self::admit_arrived), for the first held append. Also returns its number of entries.
+    /// As [`admit_arrived`](Self::admit_arrived), for the first waiting append. Returns its numbers of admitted entries
+    /// and of all entries.
     pub(super) fn admit_held(&mut self) -> Option<(usize, usize)> {
         let entries = &self.held.front()?.entries;
         let allowed = self.admitted_by_limit(entries);
@@ -103,11 +107,12 @@ impl<G: AppendGate> Replica<G> {
     }
 }
 
-/// Asks the gate about the entries that the limit allows. Also returns whether the limit holds back any.
+/// Offers the first `allowed` of `entries` (all if `None`) to the gate. Returns how many it admitted, and whether the
+/// log's size limit blocked any.
 fn admit(gate: &mut impl AppendGate, entries: &[Entry], allowed: Option<usize>) -> (usize, bool) {
     let asked = allowed.and_then(|allowed| entries.get(..allowed)).unwrap_or(entries);
     (if asked.is_empty() { 0 } else { gate.admit(asked).min(asked.len()) }, allowed.is_some())
 }
 
-/// The alarm about a full log is repeated after this many tolerance periods: a minute.
+/// The interval between alarms about a full log, in multiples of the three-second tolerance: one minute.
 const REMINDER_TOLERANCES: u64 = 20;

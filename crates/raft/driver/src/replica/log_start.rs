@@ -1,4 +1,4 @@
-//! The beginning of the log: compaction, and snapshots that replace the log.
+//! Advances the start of the log, by compaction or by installing a snapshot.
 
 use blockraft_core::{Input, Snapshot};
 use blockraft_log::Anchor;
@@ -10,32 +10,36 @@ use crate::gate::{AppendGate, LogEvent};
 use crate::replica::{ProposalBody, Replica};
 
 impl<G: AppendGate> Replica<G> {
-    /// Sets the size of a log found at a restart: bytes of bodies by the last entry of each section, in order.
+    /// Sets the size of the existing log after a restart. `sizes` lists consecutive log sections, each with its last
+    /// index and the total size of its entry bodies.
     pub fn found(&mut self, sizes: &[(LogIndex, u64)]) {
         self.compaction.found(sizes);
     }
 
-    /// Watches for configuration entries, since the state machine isn't known to store them. `first` is the first one
-    /// in the log.
+    /// Starts tracking configuration entries in the log, for a state machine that isn't known to store the
+    /// configuration. `first` is the first such entry already in the log.
     pub(crate) fn watch_memberships(&mut self, first: Option<LogIndex>) {
         self.effects.extend(self.retention.watch_memberships(first).map(Effect::Alarm));
     }
 
-    /// The entry that has to leave the log soon, for the sake of the gate, of a stuck follower, or of a damaged log.
+    /// Returns the entry through which the log should be compacted soon: to drop a damaged entry, to free space for the
+    /// gate, or to get a stuck follower a snapshot.
     pub(super) fn compaction_wanted(&mut self) -> Option<LogIndex> {
         let overdue = |timeout| self.stuck.overdue(self.tick, &self.raft.status(), timeout);
         let stuck = self.gate.held_ticks_max().and_then(overdue);
         let stuck = stuck.filter(|index| *index <= self.gate.compaction_floor());
-        // A compaction begins only if it can reach the wanted entry, and the gate's entry may be out of reach.
+        // Prefer the goal for dropping damage, even if it is lower: a compaction starts only if it can reach the wanted
+        // entry, and the gate's entry may be out of reach.
         self.healing_goal().or_else(|| self.gate.compaction_wanted().max(stuck))
     }
 
-    /// Lets the core check a snapshot, and drops the state that the snapshot replaces.
+    /// Passes a snapshot to the core. If the core accepts it, drops the cached entries and pending requests that it
+    /// replaces.
     pub(super) fn install(&mut self, snapshot: Snapshot) {
         let point = snapshot.point;
         let before = self.raft.anchor();
         self.raft.step(Input::InstallSnapshot(snapshot));
-        // The log was already compacted up to the snapshot and has no use for it.
+        // Stop if the core didn't install the snapshot, for example because the log was already compacted up to it.
         if before == point || self.raft.anchor() != point {
             return;
         }
@@ -48,7 +52,8 @@ impl<G: AppendGate> Replica<G> {
         for ProposalBody { ticket, .. } in self.accepted.drain_from(LogIndex::ZERO) {
             self.gate.observe(LogEvent::ProposalRefused { ticket });
         }
-        // The log on disk holds the entries covered by the snapshot until the state machine has the snapshot.
+        // Report only the entries after the snapshot as truncated: those that it covers stay in the log on disk until
+        // the state machine has installed it.
         self.gate.observe(LogEvent::Truncated { from: point.position.index.next() });
         self.handed = point.position.index;
         self.durable = self.raft.durable_index();
@@ -64,7 +69,8 @@ impl<G: AppendGate> Replica<G> {
         self.gate.observe(LogEvent::SnapshotInstalled(anchor.position));
     }
 
-    /// Begins a compaction if one is due. Entries must be durable in the state machine before the log drops them.
+    /// Starts a compaction if one is due, by flushing the state machine: entries must be durable there before the log
+    /// drops them.
     pub(super) fn flush_if_due(&mut self, wanted: Option<LogIndex>) {
         let reach = self.reach();
         if let Some(excess) = self.compaction.excess() {
@@ -87,7 +93,7 @@ impl<G: AppendGate> Replica<G> {
     }
 
     pub(super) fn compacted(&mut self, anchor: Anchor) {
-        // A snapshot may have replaced the log meanwhile.
+        // Ignore an outdated result: a snapshot may have replaced the log while the compaction ran.
         if anchor.position.index < self.compaction.anchor() {
             return;
         }
@@ -99,13 +105,14 @@ impl<G: AppendGate> Replica<G> {
         self.release_if_there_is_space();
     }
 
-    /// Drops the next few entries. The log writes the waiting batches between two steps.
+    /// Requests the next step of the running compaction. Steps are small, so that the log can write queued batches
+    /// between them.
     fn compact_further(&mut self) {
         let limit = self.reach().limit;
         let Some(step) = self.compaction.next_step(limit) else { return };
         let goal = self.compaction.goal().map_or(step, |goal| goal.min(limit));
-        // A single step covers all damaged entries, because a log store may read the entries that a step ends at or
-        // leaves behind.
+        // Drop all damaged entries in a single step, because a log store may read the entry at which a step ends, or
+        // the entries that remain.
         let passes_damage = self.damage.first().is_some_and(|first| first <= goal);
         let through = if passes_damage { self.damage.last_intact(goal) } else { step };
         if through > self.compaction.anchor() {
@@ -123,7 +130,8 @@ impl<G: AppendGate> Replica<G> {
         }
     }
 
-    /// The last entry that is applied, and that neither the gate nor a member without snapshots needs.
+    /// Returns the last entry that may be dropped: it is applied, the gate doesn't need it, and no member needs it for
+    /// lack of snapshots.
     pub(super) fn droppable_through(&self) -> LogIndex {
         let limit = self.raft.compactable_through().min(self.gate.compaction_floor()).min(self.backlog.applied());
         limit.min(self.retention.floor(self.raft.held_by_all()))

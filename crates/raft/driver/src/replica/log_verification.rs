@@ -9,7 +9,8 @@ use crate::log_verification::LogVerificationStep;
 use crate::replica::Replica;
 
 impl<G: AppendGate> Replica<G> {
-    /// Begins a check if `alarm` reports a contradiction. Entries that aren't durable yet are sent again by the leader.
+    /// Starts verifying the local log if `alarm` reports a digest conflict. Does nothing if the conflicting entry isn't
+    /// durable yet, since the leader will send it again.
     pub(super) fn begin_verification(&mut self, alarm: ConsensusAlarm) {
         let ConsensusAlarm::ChainMismatch { from, position, ours, theirs } = alarm else { return };
         if self.durable < position.index {
@@ -20,7 +21,7 @@ impl<G: AppendGate> Replica<G> {
         self.inquire(begun);
     }
 
-    /// Continues a check that requested these entries.
+    /// Continues the log verification with `result`, if `request` was its read.
     pub(super) fn continue_verification(&mut self, request: LogReadId, result: &RangeResult) {
         let should_continue = self.verification.read(request, result);
         self.inquire(should_continue);
@@ -37,5 +38,5 @@ impl<G: AppendGate> Replica<G> {
     }
 }
 
-/// How many bytes are read at once.
+/// Maximum bytes of entries per log read during a verification.
 const READ_BYTES: u64 = 4 << 20;

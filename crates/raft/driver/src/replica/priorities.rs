@@ -8,7 +8,8 @@ use crate::gate::AppendGate;
 use crate::replica::Replica;
 
 impl<G: AppendGate> Replica<G> {
-    /// Called after each tick. Returns the voter that this leader has begun to hand over to.
+    /// Starts a leadership transfer if a voter of higher priority is ready to take over, and returns that voter. Called
+    /// after each tick.
     pub(crate) fn follow_priorities(&mut self, own: NodeId, choice: &mut LeadershipHints) -> Option<NodeId> {
         if let Some(leader) = self.role.leader {
             self.preference.observe_leader(self.tick, leader, self.reports.tolerance);
@@ -47,7 +48,8 @@ impl<G: AppendGate> Replica<G> {
         }
     }
 
-    /// The target of a handover that must happen now: `usual`, unless a successor in `status` has a higher priority.
+    /// Chooses the target of a leadership transfer that can't wait: `usual`, unless a successor in `status` has a
+    /// higher priority.
     pub(super) fn prefer_to(&mut self, usual: NodeId, status: &Status) -> NodeId {
         let timeout = self.raft.election_ticks_max();
         let best = self.preference.best_now(self.tick, status, &self.reports, timeout, self.reports.priority(usual));

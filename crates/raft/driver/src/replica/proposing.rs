@@ -35,7 +35,7 @@ impl<G: AppendGate> Replica<G> {
     }
 
     pub(super) fn enter_proposal(&mut self, ticket: ProposalTicket, Proposal { term, head, body }: Proposal) {
-        // The core's own term: the last reported role may be behind by a batch.
+        // Use the core's term: `self.role` is updated only when the core's output is processed, and may be outdated.
         let present = self.raft.term();
         if term.is_some_and(|term| term != present) {
             self.gate.observe(LogEvent::ProposalRefused { ticket });

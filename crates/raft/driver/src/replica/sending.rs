@@ -51,7 +51,8 @@ impl<G: AppendGate> Replica<G> {
             AppendRangeStep::Refuse(range, first, unfilled) => {
                 self.raft.step(Input::Unreachable { peer: range.to });
                 let (index, what) = match unfilled {
-                    // The core will soon be notified of the compaction, and handles it itself.
+                    // Not damage: the entries were compacted. The core will soon be notified of the compaction, and
+                    // handles the follower itself.
                     FillAppendFailure::Unreadable(ReadError::Compacted { .. }) => return,
                     FillAppendFailure::Unreadable(error @ ReadError::Damaged { index, .. }) => {
                         (index, error.to_string())

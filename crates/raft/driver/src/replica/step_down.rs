@@ -1,4 +1,5 @@
-//! Hands leadership over when the leader can't do one of its duties, and another voter can.
+//! Transfers leadership when the leader can't store payloads, has a full or damaged log, or applies too slowly, and
+//! steps down when its disk stalls.
 
 use std::collections::BTreeMap;
 
@@ -58,13 +59,14 @@ impl<G: AppendGate> Replica<G> {
         self.reports.unfit().collect()
     }
 
-    /// Tells the core of a stalled disk, which makes a leader step down.
+    /// Detects a stalled disk and reports it to the core, which makes a leader step down.
     ///
-    /// Members often share a disk or a storage service, and an election would only lengthen a common stall. So a leader
-    /// gives up early only if another voter keeps storing entries, and never if an election needs its own stored vote.
+    /// Members often share a disk or a storage service, and an election would only lengthen a stall that affects them
+    /// all. So a leader steps down early only if another voter keeps storing entries. It never steps down if an
+    /// election would need its own vote, which it can't persist.
     pub(super) fn watch_disk(&mut self) {
         let timeout = u64::from(self.raft.storage_ticks_max());
-        // Batches that wait for an installation say nothing about the disk.
+        // Raise no alarm while batches wait for a snapshot installation: that delay isn't a disk stall.
         if self.persists.stalls_now(self.tick, timeout) && !self.writes.awaits_installation() {
             self.effects.push(Effect::Alarm(DriverAlarm::PersistStalled));
         }
@@ -82,7 +84,8 @@ impl<G: AppendGate> Replica<G> {
 
     /// Whether the other voters could elect a leader without this one.
     ///
-    /// A silent voter is probably down. But it may only be cut off from this leader, so it counts once the stall is long.
+    /// A silent voter is probably down. But it may only be cut off from this leader, so it counts as available once
+    /// this leader's disk has stalled for a long time.
     fn is_replaceable(&self) -> bool {
         let Status { id, progress, membership, .. } = self.raft.status();
         let silence_max = self.raft.election_ticks_max();
@@ -94,7 +97,8 @@ impl<G: AppendGate> Replica<G> {
         has_majority(&membership.voters) && (!membership.is_joint() || has_majority(&membership.outgoing))
     }
 
-    /// The voter that takes over from a leader that stops: a fit one if possible, and else any that is up.
+    /// Chooses the voter that takes over when this leader shuts down: a healthy one if possible, otherwise any
+    /// reachable one.
     pub(crate) fn successor(&mut self) -> Option<NodeId> {
         let status = self.raft.status();
         let live = status.successors(self.options.core.options().election_ticks_max);

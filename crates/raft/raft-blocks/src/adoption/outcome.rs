@@ -11,10 +11,11 @@ use tracing::warn;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct BlockAdoptionOutcome {
-    /// The blocks that [`BlockNode`](crate::BlockNode) didn't hold before.
+    /// The number of newly adopted blocks: those that hadn't been put or adopted through
+    /// [`BlockNode`](crate::BlockNode) before.
     pub added: usize,
-    /// The replicated blocks of which no member has an intact copy, such as damaged files.
-    /// [`CidBlocks::list_missing`](crate::CidBlocks::list_missing) names them.
+    /// The number of replicated blocks of which no member has an intact copy, such as damaged files.
+    /// [`CidBlocks::list_missing`](crate::CidBlocks::list_missing) lists them.
     pub lost: usize,
 }
 
@@ -23,11 +24,12 @@ pub struct BlockAdoptionOutcome {
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct PartialAdoption {
-    /// The result for the other blocks.
+    /// The result for the blocks that weren't skipped.
     pub adopted: BlockAdoptionOutcome,
     /// The number of skipped blocks and of errors in the listing. One such error may stand for many blocks.
     pub skipped: usize,
-    /// The first 20 reasons. The warning `block_not_adopted` logs the others too.
+    /// The errors for the first 20 skipped blocks. Every error, including these, is also logged as the warning
+    /// `block_not_adopted`.
     pub errors: Vec<io::Error>,
 }
 
@@ -56,12 +58,13 @@ pub(crate) struct SkippedBlocks(Mutex<SkipReasons>);
 struct SkipReasons {
     count: usize,
     first: Vec<io::Error>,
-    /// The error at which the listing was abandoned.
+    /// The error that made the adoption stop reading the store's listing.
     fatal: Option<io::Error>,
 }
 
 impl SkippedBlocks {
-    /// Records the errors of a listing. It is abandoned after many errors in a row, since a broken cursor may never end.
+    /// Yields the CIDs of `listing`, and records its errors as skipped blocks. Stops after many consecutive errors,
+    /// since a broken cursor may never end.
     pub(crate) fn without_errors(
         &self,
         mut listing: impl Iterator<Item = io::Result<Cid>> + Send,

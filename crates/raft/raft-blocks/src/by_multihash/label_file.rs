@@ -1,4 +1,4 @@
-//! A file with the label of a store: one line of text.
+//! Reads and writes the file with a store's ownership label, which is one line of text.
 
 use std::fs::File;
 use std::io::{self, ErrorKind, Read};
@@ -6,14 +6,15 @@ use std::path::Path;
 
 use blockraft_platform::durable_file;
 
-/// Returns [`DAMAGED`] for a damaged file, because a part of a label could look like the label of another group.
+/// Reads the label; `None` if the file doesn't exist. Returns the placeholder [`DAMAGED`] for a damaged file, because a
+/// truncated label could look like the label of another group.
 pub(super) fn read(path: &Path) -> io::Result<Option<String>> {
     let file = match File::open(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
         file => file?,
     };
     let mut bytes = Vec::new();
-    // The label, its line break, and one byte to notice that more follows.
+    // Read at most the longest label, its line break, and one extra byte to detect an oversized file.
     file.take(LABEL_BYTES_MAX as u64 + 2).read_to_end(&mut bytes)?;
     let line = str::from_utf8(&bytes).ok().and_then(|text| text.strip_suffix('\n'));
     Ok(Some(line.filter(|label| is_valid(label)).unwrap_or(DAMAGED).to_owned()))

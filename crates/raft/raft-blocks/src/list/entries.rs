@@ -8,7 +8,7 @@ use crate::rows::map::RowRange;
 use crate::rows::records::KeyValuePage;
 
 impl BlockList {
-    /// Inserts or replaces an entry, or removes it for `None`.
+    /// Inserts or replaces one of the application's key-value entries, or removes it if `value` is `None`.
     pub(crate) fn set_entry(&mut self, key: &[u8], value: Option<Vec<u8>>) -> io::Result<()> {
         self.rows.begin_change();
         for (number, view) in &mut self.views {
@@ -42,6 +42,7 @@ impl BlockList {
     }
 }
 
-/// The first byte of a replaced entry's record.
+/// The first byte of an entry's old value, as kept for a frozen view, says whether the entry was absent or present when
+/// the view was created.
 const ABSENT: u8 = 0;
 const PRESENT: u8 = 1;

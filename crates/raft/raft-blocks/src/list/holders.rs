@@ -12,7 +12,7 @@ use crate::rows::KeySet;
 use crate::rows::map::RowRange;
 use crate::rows::records::{KeyValuePage, scan};
 
-/// The effect of a delete on the holds.
+/// The result of a delete: whether the caller held the block, and which keys are left without any holder.
 #[derive(Default)]
 pub(crate) struct HoldReleaseOutcome {
     pub(crate) was_held: bool,
@@ -21,7 +21,8 @@ pub(crate) struct HoldReleaseOutcome {
 }
 
 impl ListRules {
-    /// Which of the [`related`](BlockList::related) keys a read of `key` finds.
+    /// Selects, among the [`related`](BlockList::related) keys, the one that a read of `key` resolves to. An exact
+    /// match is preferred.
     pub(crate) fn find_among(&self, related: Vec<(Key, Holds)>, key: &Key) -> Option<(Key, Holds)> {
         let is_found = |(listed, holds): &(Key, Holds)| {
             listed == key || self.ignores_codecs || holds.by_multihash || holds.logic.contains(key.split().0)
@@ -45,25 +46,27 @@ impl ListRules {
 }
 
 impl BlockList {
-    /// Begins to record holds, unless the list does so already.
+    /// Starts recording who holds each block, unless the list does so already.
     pub(crate) fn record_holds(&mut self) -> io::Result<()> {
         if self.rules.holds.is_some() {
             return Ok(());
         }
-        // The application's type can't decide this, since members are upgraded to a `StateLogic` one at a time.
+        // Infer from the stored entries whether a `StateLogic` may already have put blocks. The application's type
+        // can't decide this, since members are upgraded to a `StateLogic` one at a time.
         let has_earlier_state = self.count() > 0 && self.has_any(RowRange::Entries)?;
         self.rows.begin_change();
         self.rules_mut().holds = Some(HoldRules { has_earlier_state, has_adopted_multihashes: false });
         Ok(())
     }
 
-    /// A single page may be empty although the map isn't, depending on the member's layers.
+    /// Whether `map` has any entry. This scans across pages, because buffered removals, which differ between members,
+    /// can leave the first page empty.
     pub(super) fn has_any(&self, map: RowRange) -> io::Result<bool> {
         let mut pairs = scan(Vec::new(), |first, limit| self.rows.pairs(map, first, limit));
         Ok(pairs.next().transpose()?.is_some())
     }
 
-    /// The listed key that a read of `key` finds.
+    /// Returns the listed key that a read of `key` resolves to. It may be another CID with the same multihash.
     pub(crate) fn find(&self, key: &Key) -> io::Result<Option<Key>> {
         let own = self.find_own(key)?;
         if own.is_some() || !self.rules.has_adopted_multihashes() {
@@ -72,12 +75,13 @@ impl BlockList {
         Ok(self.rules.find_among(self.related(key)?, key).map(|(listed, _)| listed))
     }
 
-    /// Whether a delete of `key` by `holder` would release anything.
+    /// Whether `holder` holds the block `key`, so that a delete by it would release a hold.
     pub(crate) fn is_held(&self, key: &Key, holder: Holder) -> io::Result<bool> {
         Ok(self.related(key)?.iter().any(|(listed, holds)| self.rules.without(listed, holds, key, holder) != *holds))
     }
 
-    /// The holds on all listed keys that a command for `key` may concern.
+    /// Returns the listed keys that a command for `key` may affect, each with its holds: `key` itself and, if the group
+    /// looks blocks up by multihash, other CIDs with the same multihash.
     pub(crate) fn related(&self, key: &Key) -> io::Result<Vec<(Key, Holds)>> {
         let mut related = Vec::new();
         let mut add = |alias: Key| {
@@ -95,14 +99,14 @@ impl BlockList {
         Ok(related)
     }
 
-    /// The holds on a listed key.
+    /// Returns who holds the block `listed`, which must be in the list.
     pub(crate) fn holds(&self, listed: &Key) -> io::Result<Holds> {
         let Some(rules) = self.rules.holds else { return Ok(Holds { by_cid: true, ..Holds::default() }) };
         let record = if self.has_had_holds { self.rows.get(RowRange::Holds, listed.as_bytes())? } else { None };
         record.map_or_else(|| Ok(rules.unrecorded(listed)), |record| decode(&record))
     }
 
-    /// Releases what `holder` holds under `key`.
+    /// Releases the holds that `holder` has on the block `key`.
     pub(crate) fn release_holds(&mut self, key: &Key, holder: Holder) -> io::Result<HoldReleaseOutcome> {
         let mut release = HoldReleaseOutcome::default();
         for (listed, holds) in self.related(key)? {
@@ -116,7 +120,8 @@ impl BlockList {
         Ok(release)
     }
 
-    /// Replaces the holds on a key. One that isn't listed has none.
+    /// Changes the recorded holders of `key` from `earlier` to `later`. A key that isn't listed has an empty set of
+    /// holds.
     pub(crate) fn change_holds(&mut self, key: &Key, earlier: &Holds, later: &Holds) -> io::Result<()> {
         let Some(rules) = self.rules.holds else { return Ok(()) };
         let unrecorded = rules.unrecorded(key);
@@ -128,12 +133,13 @@ impl BlockList {
         self.set_hold_record(key.as_bytes(), record)
     }
 
-    /// Inserts or replaces a record, or removes it for `None`.
+    /// Inserts or replaces the encoded record of a block's holders, or removes it if `record` is `None`.
     pub(crate) fn set_hold_record(&mut self, key: &[u8], record: Option<Vec<u8>>) -> io::Result<()> {
         self.rows.begin_change();
         for (number, view) in &mut self.views {
             if self.rows.get(RowRange::ReplacedHolds(*number), key)?.is_none() {
-                // No record is empty, so that value can stand for an absent one.
+                // Save the old record for the frozen view. An empty value stands for an absent record, since real
+                // records are never empty.
                 let earlier = self.rows.get(RowRange::Holds, key)?.unwrap_or_default();
                 self.rows.insert(RowRange::ReplacedHolds(*number), key, earlier);
                 view.has_replaced_holds = true;
@@ -145,7 +151,7 @@ impl BlockList {
         Ok(())
     }
 
-    /// A page of the records as they were when `view` was frozen.
+    /// Returns a page of the records of block holders, as they were when `view` was frozen.
     pub(crate) fn frozen_holds(&self, view: u64, first: &[u8], limit: usize) -> io::Result<KeyValuePage> {
         let present = self.rows.pairs(RowRange::Holds, first, limit)?;
         let replaced = self.rows.pairs(RowRange::ReplacedHolds(view), first, limit)?;

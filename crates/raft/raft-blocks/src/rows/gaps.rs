@@ -1,24 +1,27 @@
-//! The ranges in which scans have found only removed rows, so that later scans can skip them.
+//! Caches the key ranges (gaps) in which scans have found only removed rows, so that later scans can skip them.
 //!
-//! A removed row stays in the table, and as a tombstone in a layer, until that layer is saved.
+//! A removed row stays in the table, with a tombstone in a write buffer, until that buffer is saved.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use parking_lot::Mutex;
 
-/// The first row of each gap, with the row after its end. Gaps neither overlap nor touch, and no present row is in one.
+/// Key ranges that contain only removed rows, as a map from inclusive start to exclusive end. The ranges neither
+/// overlap nor touch.
 #[derive(Default)]
 pub(crate) struct RowGaps(Mutex<BTreeMap<Vec<u8>, Vec<u8>>>);
 
 impl RowGaps {
-    /// The first row from `row` on that may be present.
+    /// Returns the key at which a scan from `row` should start: the end of the gap that contains `row`, or else `row`
+    /// itself.
     pub(crate) fn skip(&self, row: Vec<u8>) -> Vec<u8> {
         let gaps = self.0.lock();
         last_from(&gaps, &row).map(|(_, end)| end).filter(|end| **end > row).cloned().unwrap_or(row)
     }
 
-    /// Records that no row from `first` on and before `end` is present.
+    /// Records that the key range `first..end` contains only removed rows, merging it with overlapping and adjacent
+    /// gaps.
     pub(crate) fn add(&self, mut first: Vec<u8>, mut end: Vec<u8>) {
         let mut gaps = self.0.lock();
         while let Some((touching, _)) = last_from(&gaps, &end).filter(|(_, its_end)| **its_end >= first) {
@@ -29,7 +32,7 @@ impl RowGaps {
         gaps.insert(first, end);
     }
 
-    /// Splits the gap around a row that is now present.
+    /// Records that a row was inserted, splitting the gap that contains its key, if any.
     pub(crate) fn fill(&mut self, row: impl FnOnce() -> Vec<u8>) {
         let gaps = self.0.get_mut();
         if gaps.is_empty() {
@@ -43,7 +46,7 @@ impl RowGaps {
     }
 }
 
-/// The lowest row that sorts after `row`.
+/// Returns the smallest key that sorts after `row`.
 pub(crate) fn behind(row: &[u8]) -> Vec<u8> {
     [row, &[0]].concat()
 }

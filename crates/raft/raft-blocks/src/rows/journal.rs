@@ -4,7 +4,8 @@
 //! one batch first appends the changes as a *journal*, and replaces the header by [`MARK`]. Each step then applies some changes,
 //! removes them from the journal, and is flushed. The last one writes the header. A start finishes the steps that a crash has left.
 //!
-//! Readers don't notice the steps, because the layers that are being saved hide these rows of the table.
+//! Readers never see a partly applied batch, because the in-memory write buffers that are being saved still shadow the
+//! affected rows.
 //!
 //! A row of the journal has the tag 0xe0 and a big-endian number. Its value is a list of [`JournalRecord`]s in postcard's encoding.
 
@@ -23,7 +24,8 @@ enum JournalRecord {
 /// Durably stores `changes` as a journal. They must set the `header` row, and change each other row once, or remove it with a range.
 pub(super) fn begin(table: &dyn Table, header: &[u8], changes: Vec<Change>) -> io::Result<()> {
     let mut records = Vec::from_iter(changes.into_iter().map(JournalRecord::from));
-    // Removals make space for the rest. A range also removes the rows that this batch sets in it.
+    // Apply single removals first, since they free space for the rest. Range removals follow the writes, because they
+    // must also remove rows that this batch sets in the range. The header comes last.
     records.sort_by_key(|record| match record {
         JournalRecord::Remove(_) => 0,
         JournalRecord::Set(row, _) if row == header => 3,
@@ -101,11 +103,11 @@ impl From<JournalRecord> for Change {
     }
 }
 
-/// The header of a table with a journal. Earlier releases refuse it.
+/// The value that replaces the table's header while a journal is being applied. Earlier releases refuse such a table.
 pub(super) const MARK: &[u8] = b"\xffjournal";
 const TAG: u8 = 0xe0;
 
-/// A step changes at most this many rows, and so copies about 2 MiB of pages.
+/// The maximum number of table rows that one journal step changes. That makes the table copy about 2 MiB of pages.
 pub(super) const STEP_ROWS: usize = STEP_PARTS * PART_RECORDS;
 const STEP_PARTS: usize = 8;
 const PART_RECORDS: usize = 64;

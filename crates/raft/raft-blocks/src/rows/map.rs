@@ -1,21 +1,22 @@
-//! The ranges of rows that have values.
+//! The key-value maps in the block list's table, each of which occupies its own key range.
 
-/// A range of rows.
+/// One key-value map in the block list's table, identified by a key prefix.
 #[derive(Clone, Copy)]
 pub(crate) enum RowRange {
     /// The request records of `Deduplicated`, by number.
     Requests,
-    /// The bytes of pending blocks. Only a flush writes them.
+    /// The bytes of blocks that are committed but not in the store yet. Only a flush writes to this map.
     PendingWrites,
-    /// One row without a key.
+    /// The encoded `ListRules`, as a single entry with an empty key.
     Rules,
     /// The application's own state.
     Entries,
-    /// The entries that have changed since a snapshot was taken, as they were.
+    /// The old values of the application's entries that have changed since the snapshot with this view number was
+    /// taken.
     Replaced(u64),
-    /// The holds on listed keys, where they differ from the default.
+    /// The records of who holds each listed block, where that differs from the default.
     Holds,
-    /// As `Replaced`, for the holds.
+    /// The old values of the `Holds` records that have changed since the snapshot with this view number was taken.
     ReplacedHolds(u64),
 }
 
@@ -32,7 +33,8 @@ impl RowRange {
         }
     }
 
-    /// The first row after the range. No prefix ends with `0xff`.
+    /// The exclusive end of this map's key range. Incrementing the prefix's last byte can't overflow, since no prefix
+    /// ends with `0xff`.
     pub(crate) fn end(self) -> Vec<u8> {
         let mut end = self.row(&[]);
         end.last_mut().into_iter().for_each(|last| *last += 1);
@@ -40,5 +42,5 @@ impl RowRange {
     }
 }
 
-/// The first tag of the rows that belong to one process.
+/// The first key byte of temporary rows, which are deleted at the next start.
 pub(crate) const TEMPORARY: u8 = 0xf0;

@@ -1,4 +1,5 @@
-//! Rows with values. They pass through the same layers as the sets.
+//! Reads and writes the key-value maps of the block list's table. Changes pass through the same write buffers as those
+//! of the key sets.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -26,7 +27,7 @@ impl BufferedRowTable {
         self.recent.records.get(&row).map_or_else(|| self.get_older(table, &row), |value| Ok(value.clone()))
     }
 
-    /// The row without the changes of the recent layer.
+    /// Looks `row` up in the sealed write buffers and then in the table, ignoring the current buffer.
     fn get_older(&self, table: Option<&dyn Table>, row: &[u8]) -> io::Result<Option<Vec<u8>>> {
         match (self.sealed.iter().rev().find_map(|layer| layer.records.get(row)), table) {
             (Some(value), _) => Ok(value.clone()),
@@ -41,7 +42,8 @@ impl BufferedRowTable {
         self.recent.replace_record(map.row(key), Some(Some(value)));
     }
 
-    /// Leaves nothing for scans to skip, unless an older layer has the row.
+    /// Removes a key from `map`. Avoids leaving a tombstone, which scans would have to skip, unless an older buffer or
+    /// the table may have the key.
     pub(crate) fn remove(&mut self, map: RowRange, key: &[u8]) -> io::Result<()> {
         let row = map.row(key);
         let table = self.table()?;
@@ -52,7 +54,7 @@ impl BufferedRowTable {
         Ok(())
     }
 
-    /// Forgets a map that is never used again.
+    /// Deletes all entries of `map`. The map must never be used again.
     pub(crate) fn drop_map(&mut self, map: RowRange) {
         let rows = Vec::from_iter(self.recent.records.range(map.row(&[])..map.end()).map(|(row, _)| row.clone()));
         for row in rows {
@@ -63,7 +65,8 @@ impl BufferedRowTable {
         }
     }
 
-    /// About `limit` pairs from the key `first` on, or fewer if they are large. Even an empty page may have a next one.
+    /// Returns a page of about `limit` key-value pairs of `map`, starting at the key `first`, or fewer if they are
+    /// large. Even an empty page may be followed by another.
     pub(crate) fn pairs(&self, map: RowRange, first: &[u8], limit: usize) -> io::Result<KeyValuePage> {
         let table = self.table()?;
         let limit = PageLimit { pairs: limit, bytes: PAGE_BYTES };
@@ -99,7 +102,7 @@ impl BufferedRowTable {
     }
 }
 
-/// The part of a page that comes from the table or from one layer.
+/// The key-value pairs that the table, or one write buffer, contributes to a page.
 struct PageSource {
     rows: Vec<(Vec<u8>, Option<Vec<u8>>)>,
     has_more: bool,
@@ -121,7 +124,8 @@ impl PageSource {
 }
 
 impl WriteBuffer {
-    /// `None` leaves the row as the older layers have it, and `Some(None)` hides it.
+    /// Sets this buffer's change for `row`. `None` withdraws the change, so that the older value shows again, and
+    /// `Some(None)` is a tombstone.
     #[expect(clippy::option_option, reason = "a layer has a row or not, and that row has a value or not")]
     fn replace_record(&mut self, row: Vec<u8>, record: Option<Option<Vec<u8>>>) {
         let key_bytes = row.len();
@@ -135,13 +139,14 @@ impl WriteBuffer {
     }
 }
 
-/// The pairs from the key `first` on, which `read` supplies in pages of a given size. It ends at the first error.
+/// Iterates over the key-value pairs from the key `first` on, loading them page by page with `read`, which gets a start
+/// key and a page size. The iterator ends after the first error.
 pub(crate) fn scan(
     first: Vec<u8>,
     read: impl Fn(&[u8], usize) -> io::Result<KeyValuePage>,
 ) -> impl Iterator<Item = io::Result<KeyValue>> {
     let mut cursor = Some(first);
-    // Most scans end after a few pairs, and values may be large.
+    // Start with a small page and double its size: most scans end after a few pairs, and values may be large.
     let mut limit = FIRST_PAGE_PAIRS;
     let pages = core::iter::from_fn(move || {
         let page = read(&cursor.take()?, limit);
@@ -156,5 +161,5 @@ pub(crate) fn scan(
 
 const FIRST_PAGE_PAIRS: usize = 4;
 const PAGE_PAIRS_MAX: usize = 256;
-/// The maximum bytes that the table, and each layer, contribute to a page.
+/// The maximum number of bytes that the table, and each write buffer, contribute to a page.
 const PAGE_BYTES: usize = 1 << 20;

@@ -1,7 +1,9 @@
-//! Decides from the table's free space how large layers get, how they are saved, and when the state must stop growing.
+//! Decides from the table's free space how large write buffers may get, how they are saved, and when the state must
+//! stop growing.
 //!
-//! The *headroom* is the space that growth must leave after all unsaved rows. It takes the commands that are already under way, the
-//! log of later removals, and the [journal](crate::rows::journal) that saves those.
+//! The *headroom* is the space that must remain free after all unsaved changes are written. It is reserved for the
+//! commands that are already in flight, the log entries of later removals, and the [journal](crate::rows::journal) that
+//! saves those removals.
 
 use core::sync::atomic::{AtomicBool, Ordering};
 
@@ -18,21 +20,22 @@ pub(crate) struct UnsavedChangesSize {
 }
 
 impl UnsavedChangesSize {
-    /// The most space that a save in one batch takes.
+    /// The maximum disk space, in bytes, needed to save these changes in a single batch.
     fn cost(self, space: &TableDiskSpace) -> u64 {
         self.rows.saturating_mul(PAGE_BYTES).min(space.page_bytes).saturating_add(self.cost_in_steps())
     }
 
-    /// The space that a save in steps takes: the journal, and the rows in pages that are half empty.
+    /// The disk space, in bytes, needed to save these changes in steps: once for the journal, and twice for the rows,
+    /// whose pages may be half empty.
     const fn cost_in_steps(self) -> u64 {
         self.bytes.saturating_mul(3)
     }
 }
 
-/// The last measurement of a table's space, and the verdict from it.
+/// The last measurement of a table's disk space, and whether its volume counts as full.
 #[derive(Default)]
 pub(crate) struct TableSpaceGauge {
-    /// `None` if the table doesn't know its space. It then never counts as full.
+    /// The last measurement; `None` if the table can't report its disk space. Such a table never counts as full.
     space: Mutex<Option<TableDiskSpace>>,
     is_full: AtomicBool,
 }
@@ -65,17 +68,20 @@ impl TableSpaceGauge {
         }
     }
 
-    /// Renews the verdict. A full volume needs some more space to count as free again, so that the verdict doesn't flap.
+    /// Recomputes whether the volume is full. A full volume needs an extra margin of free space to count as free again,
+    /// so that the status doesn't flap.
     pub(crate) fn update_verdict(&self, unsaved: UnsavedChangesSize) {
         let guard = self.space.lock();
         let Some(space) = guard.as_ref() else { return };
         let margin = if self.is_full() { headroom(space) / 16 } else { 0 };
-        // The log can't use the table's free pages.
+        // Check the file system's free bytes separately, because the Raft log can't use the free pages inside the
+        // table.
         let is_log_short = space.free_bytes < headroom(space) / 2 + margin;
         self.is_full.store(is_log_short || surplus(space) <= unsaved.cost(space) + margin, Ordering::Relaxed);
     }
 
-    /// Layers shrink with the free space, so that those which wait for a slow table take only a small part of it.
+    /// Whether a write buffer of this size should be sealed. The limit shrinks with the free space, so that the buffers
+    /// waiting for a slow table need only a small part of that space.
     pub(crate) fn is_buffer_full(&self, layer: UnsavedChangesSize) -> bool {
         self.space.lock().is_some_and(|space| layer.cost(&space) >= LAYER_COST_MIN.max(surplus(&space) / 32))
     }
@@ -104,5 +110,5 @@ fn headroom(space: &TableDiskSpace) -> u64 {
 const HEADROOM_MIN: u64 = 32 << 20;
 const HEADROOM_MAX: u64 = 1 << 30;
 const LAYER_COST_MIN: u64 = 2 << 20;
-/// A changed row makes the table copy or split a page.
+/// The assumed page size of the table. Each changed row may make the table copy or split one page.
 const PAGE_BYTES: u64 = 4096;

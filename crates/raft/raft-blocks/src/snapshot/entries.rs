@@ -7,7 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::rows::records::KeyValue;
 
-/// Writes nothing without entries.
+/// Writes the section with the application's entries. Writes nothing if there are no entries.
 pub(crate) fn write(entries: impl Iterator<Item = io::Result<KeyValue>>, out: &mut dyn Write) -> io::Result<()> {
     let mut entries = entries.peekable();
     if entries.peek().is_none() {
@@ -21,7 +21,7 @@ pub(crate) fn write(entries: impl Iterator<Item = io::Result<KeyValue>>, out: &m
     Snapshot::of_items([None::<(Buffer, Buffer)>]).write_to(out)
 }
 
-/// Reads what follows [`START`]. The caller must stop at the first error.
+/// Reads the application's entries that follow the section header [`START`]. The caller must stop at the first error.
 pub(crate) fn read(snapshot: &mut SnapshotReader<'_>) -> impl Iterator<Item = io::Result<KeyValue>> {
     let mut last: Option<Vec<u8>> = None;
     let items = core::iter::from_fn(|| snapshot.item::<Option<(Buffer, Buffer)>>().transpose());
@@ -33,7 +33,7 @@ pub(crate) fn read(snapshot: &mut SnapshotReader<'_>) -> impl Iterator<Item = io
     })
 }
 
-/// Bytes that are serialised as a whole.
+/// A byte vector that is serialised as one byte string rather than element by element.
 pub(crate) struct Buffer(Vec<u8>);
 
 impl Serialize for Buffer {
@@ -48,5 +48,5 @@ impl<'de> Deserialize<'de> for Buffer {
     }
 }
 
-/// The number of the section, and no count.
+/// The section's header: its number, and a count field that is unused and always zero.
 pub(crate) const START: (u8, u64) = (35, 0);

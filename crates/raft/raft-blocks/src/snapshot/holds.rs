@@ -10,7 +10,7 @@ use crate::key::Key;
 use crate::list::holders::{decode, encode};
 use crate::rows::records::KeyValue;
 
-/// Writes nothing without records.
+/// Writes the section that records who holds each block. Writes nothing if there are no records.
 pub(crate) fn write(records: impl Iterator<Item = io::Result<KeyValue>>, out: &mut dyn Write) -> io::Result<()> {
     let mut records = records.peekable();
     if records.peek().is_none() {
@@ -24,7 +24,8 @@ pub(crate) fn write(records: impl Iterator<Item = io::Result<KeyValue>>, out: &m
     Snapshot::of_items([None::<(Key, Holds)>]).write_to(out)
 }
 
-/// Reads what follows [`START`]. The caller must stop at the first error.
+/// Reads the records of block holders that follow the section header [`START`]. The caller must stop at the first
+/// error.
 pub(crate) fn read(snapshot: &mut SnapshotReader<'_>) -> impl Iterator<Item = io::Result<KeyValue>> {
     let mut last: Option<Key> = None;
     let items = core::iter::from_fn(|| snapshot.item::<Option<(Key, Holds)>>().transpose());
@@ -41,5 +42,5 @@ pub(crate) fn read(snapshot: &mut SnapshotReader<'_>) -> impl Iterator<Item = io
     })
 }
 
-/// The number of the section, and no count.
+/// The section's header: its number, and a count field that is unused and always zero.
 pub(crate) const START: (u8, u64) = (37, 0);

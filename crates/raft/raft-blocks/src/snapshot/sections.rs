@@ -44,7 +44,8 @@ impl<B: BlockStoreBackend> SnapshotSections<B> {
         Ok(())
     }
 
-    /// Also returns the first number and count that belong to no section.
+    /// Reads the leading sections of a snapshot. Also returns the first header (number and count) that isn't one of
+    /// theirs, for the caller to handle.
     pub(crate) fn read(snapshot: &mut SnapshotReader<'_>) -> io::Result<(Self, (u8, u64))> {
         let mut sections = Self { rules: ListRules::default(), pending_writes: Vec::new() };
         loop {

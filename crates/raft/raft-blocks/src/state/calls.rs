@@ -1,4 +1,4 @@
-//! The calls of a member that has a state beside its blocks.
+//! Methods for executing `StateLogic` commands at a member that keeps application state beside its blocks.
 
 use std::io;
 
@@ -28,7 +28,8 @@ pub trait StateNode<L: StateLogic>: BlockNode {
     /// [`COMMAND_BYTES_MAX`](blockraft_raft::COMMAND_BYTES_MAX).
     ///
     /// # Errors
-    /// Also if a block doesn't match its CID. While a store is full, only commands without blocks are accepted.
+    /// Also if a block doesn't match its CID. While a member's block store is full, only commands without blocks are
+    /// accepted.
     fn execute_with<B: Into<Bytes>>(
         &self,
         command: L::Command,

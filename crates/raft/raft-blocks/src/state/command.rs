@@ -1,8 +1,8 @@
 //! The commands and replies of [`BlocksWithState`](crate::BlocksWithState).
 //!
-//! A [`CidCommand`] keeps its encoding, so that a group can switch with its log. An application's command has the same three
-//! fields, with the format 68 and empty contents, and then a fourth. The name of that field tells the type check that earlier
-//! commands lack it.
+//! A [`CidCommand`] keeps its encoding, so that a group that switches from `CidBlocks` can still read its log. An
+//! application's command has the same three fields, with the format 68 and empty contents, and then a fourth. The name
+//! of that field tells the type check that earlier commands lack it.
 
 use core::fmt;
 use core::marker::PhantomData;
@@ -127,7 +127,7 @@ impl<'de, C: Deserialize<'de>, S: CidStore> Visitor<'de> for StateCommandVisitor
         StateCommand::of_fields(Fields { format, cid, bytes, own })
     }
 
-    /// The type check asks for the fields by name.
+    /// Used by the member's check for incompatible type changes, which deserialises the fields by name.
     fn visit_map<A: MapAccess<'de>>(self, fields: A) -> Result<Self::Value, A::Error> {
         let Fields { format, cid, bytes, own } = Fields::deserialize(MapAccessDeserializer::new(fields))?;
         StateCommand::of_fields(Fields { format, cid, bytes, own: Some(own) })
@@ -156,7 +156,7 @@ impl<C: fmt::Debug, S> fmt::Debug for StateCommand<C, S> {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StateReply<R>(Outcome<R>);
 
-/// `Deduplicated` stores these.
+/// The contents of a `StateReply`. `Deduplicated` stores replies, so this encoding is persistent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum Outcome<R> {
     Unchanged,

@@ -27,7 +27,7 @@ pub(super) struct DryRunState<'a, S: CidStore> {
 struct DryRunChanges {
     entries: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
     gaps: RowGaps,
-    /// By listed key. A key without holds has left the list.
+    /// The changed holders of blocks, by listed key. An empty value means that the block was deleted from the list.
     holds: BTreeMap<Key, Holds>,
     added_bytes: usize,
     removed_bytes: usize,
@@ -48,7 +48,7 @@ impl<'a, S: CidStore> DryRunState<'a, S> {
         read(self.state.0.tracker.read().list())
     }
 
-    /// As [`BlockList::related`], after the changes.
+    /// As [`BlockList::related`], with the dry run's tentative changes applied.
     fn related(&self, key: &Key) -> io::Result<Vec<(Key, Holds)>> {
         let mut related = self.with_list(|list| list.related(key))?;
         let changes = self.changes.lock();
@@ -106,7 +106,7 @@ impl<S: CidStore> ErasedBlocks for DryRunState<'_, S> {
         self.state.is_inline(cid) || self.find(&key(cid)).is_ok_and(|found| found.is_some())
     }
 
-    /// A new hold counts as a row, since it may need a record.
+    /// Counts a new hold on a block as growth by one table row, since it may need a stored record.
     fn hold_block(&self, cid: &Cid) -> io::Result<bool> {
         let key = key(cid);
         let Some((listed, earlier)) = self.find(&key)? else { return Ok(self.state.is_inline(cid)) };
@@ -120,7 +120,7 @@ impl<S: CidStore> ErasedBlocks for DryRunState<'_, S> {
         Ok(true)
     }
 
-    /// A released hold counts as a row too, even if the block stays.
+    /// Counts each released hold as freeing one table row, even if another holder keeps the block.
     fn change_block(&self, cid: &Cid, effect: BlockEffect<(Cid, Bytes)>) -> io::Result<bool> {
         if !matches!(effect, BlockEffect::Delete) {
             return Err(io::Error::other("a dry run has no attached blocks"));
@@ -140,7 +140,7 @@ impl<S: CidStore> ErasedBlocks for DryRunState<'_, S> {
     }
 }
 
-/// The overhead of a row, besides its key and its value.
+/// The assumed overhead of a table row in bytes, besides its key and its value.
 const ROW_BYTES: usize = 8;
 
 #[cfg(test)]

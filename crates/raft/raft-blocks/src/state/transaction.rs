@@ -79,7 +79,7 @@ impl<'a> Transaction<'a> {
         Self { state: State(state), index, failure: None }
     }
 
-    /// The index of the command's log entry. It never falls, but commands that were sent together share one.
+    /// The index of the command's log entry. It never decreases, but commands that were sent together share one.
     #[must_use]
     pub const fn index(&self) -> LogIndex {
         self.index
@@ -95,8 +95,8 @@ impl<'a> Transaction<'a> {
         self.record(self.state.0.set_entry(key.as_ref(), None));
     }
 
-    /// Stores a block on every member, and [holds](crate::BlockNode#holds) it until [`delete_block`](Self::delete_block). Returns
-    /// whether it is new to your logic.
+    /// Stores a block on every member, and [holds](crate::BlockNode#holds) it until
+    /// [`delete_block`](Self::delete_block). Returns true if your logic didn't hold it already.
     pub fn put_block(&mut self, AttachedBlock { cid, bytes }: AttachedBlock) -> bool {
         self.record(self.state.0.change_block(&cid, BlockEffect::Put((cid, bytes))))
     }

@@ -1,4 +1,4 @@
-//! The check of reads and flushes that run beside writes.
+//! Checks that reads and flushes of a store work concurrently with writes.
 
 use core::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
@@ -74,7 +74,7 @@ fn spawn<S: CidStore>(
     let thread = thread::Builder::new().spawn(move || {
         let _entered = runtime.as_ref().map(Handle::enter);
         let result = work(&store);
-        // The store must be closed before the next one is created.
+        // Release the store before signalling completion: it must be closed before the suite creates the next one.
         drop(store);
         let _suite_was_cancelled = sender.send(result);
     });

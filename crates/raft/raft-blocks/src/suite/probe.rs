@@ -1,4 +1,4 @@
-//! Test blocks, and calls of a store that describe what went wrong.
+//! Test blocks, and wrappers around a store's methods that turn failures into descriptive messages.
 
 use core::error::Error;
 use core::iter;
@@ -71,7 +71,7 @@ impl<S: CidStore> StoreUnderTest<S> {
         Ok(())
     }
 
-    /// Puts absent blocks, and deletes them again.
+    /// Puts `blocks`, which must be absent, and deletes them again, checking their presence after each step.
     pub(super) async fn cycle(&self, blocks: &[Block]) -> CheckResult {
         self.expect(BlockPresence::Absent, blocks).await?;
         self.put(blocks).await?;
@@ -109,7 +109,7 @@ pub(super) fn raw(hash: HashCode, bytes: Bytes) -> Block {
     (raw_cid(hash.code(), Multihash::of(hash, &bytes).digest()), bytes)
 }
 
-/// A block of at most 64 bytes, which its CID contains.
+/// Makes an inline block, whose CID contains the bytes themselves (at most 64).
 pub(super) fn identity(bytes: &[u8]) -> Block {
     (raw_cid(0, bytes), Bytes::copy_from_slice(bytes))
 }

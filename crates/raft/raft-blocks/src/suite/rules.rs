@@ -1,4 +1,4 @@
-//! The checks that make one call at a time. `run` names the rule of each.
+//! The conformance checks that call the store sequentially. `run` gives the text of the rule that each one checks.
 
 use core::error::Error;
 use core::slice::from_ref;
@@ -46,7 +46,7 @@ pub(super) async fn present_puts(factory: &mut impl StoreFactory) -> CheckResult
     store.put(&[small(1)]).await?;
     store.put(&blocks).await?;
     store.expect(Present, &blocks).await?;
-    // A store must not count references.
+    // One delete must remove a block that was put twice: a store must not count references.
     store.delete(&blocks).await?;
     store.expect(Absent, &blocks).await
 }
@@ -77,7 +77,7 @@ pub(super) async fn large_blocks(factory: &mut impl StoreFactory) -> CheckResult
     let store = StoreUnderTest::create(factory).await?;
     let bytes = noise(0, COMMAND_BYTES_MAX);
     let block = |length| raw(HashCode::Sha2_256, bytes.slice(..length));
-    // A binary search for the largest accepted block, which begins with the largest of all.
+    // Binary search for the largest block size that the store accepts, trying the maximum size first.
     let mut accepted = 0;
     let mut refused = COMMAND_BYTES_MAX + 1;
     let mut length = COMMAND_BYTES_MAX;
@@ -118,7 +118,8 @@ pub(super) async fn keys(factory: &mut impl StoreFactory) -> CheckResult {
     store.put(from_ref(&block)).await?;
     let by_multihash = store.has(&with_codec(PRIVATE_CODEC, &block).0).await?;
     store.delete(from_ref(&block)).await?;
-    // The state of a CID after a put, and after a delete, of another CID with its multihash.
+    // Whether a CID is expected to be present after another CID with the same multihash is put, and after that other
+    // CID is deleted.
     let (key, after_put, after_delete) =
         if by_multihash { ("multihash", Present, Absent) } else { ("CID", Absent, Present) };
     let check_aliases = async |block: &Block| {
@@ -147,7 +148,8 @@ pub(super) async fn keys(factory: &mut impl StoreFactory) -> CheckResult {
     for block in [&block, &raw(HashCode::Sha2_512, noise(1, 100)), &identity(b"inline")] {
         check_aliases(block).await.map_err(|found| format!("`has` showed a store keyed by {key}, yet {found}"))?;
     }
-    // These multihashes differ only in their hash function, or only in their last byte.
+    // Check that the store distinguishes multihashes that differ only in their hash function, or only in their last
+    // byte.
     let ending_in = |last| identity(&[[7; 63].as_slice(), &[last]].concat());
     for (kept, other) in [(identity(block.0.hash().digest()), block), (ending_in(0), ending_in(1))] {
         store.put(from_ref(&kept)).await?;
@@ -160,7 +162,7 @@ pub(super) async fn keys(factory: &mut impl StoreFactory) -> CheckResult {
 pub(super) async fn damage(factory: &mut impl StoreFactory) -> CheckResult {
     let store = StoreUnderTest::create(factory).await?;
     for (block, length) in [(small(0), 0), (small(1), 100), (small(2), 200)] {
-        // A store that verifies hashes may refuse the damage.
+        // Simulate damage by putting wrong bytes. Ignore an error, since a store that verifies hashes may refuse them.
         let _refusal = store.put(&[(block.0, noise(3, length))]).await;
         store.flush().await?;
         let _may_be_cached = store.0.get(&block.0).await;
@@ -177,7 +179,7 @@ pub(super) async fn durability(factory: &mut impl StoreFactory) -> CheckResult {
     let kept = [small(0), raw(HashCode::Sha2_256, Bytes::new())];
     let deleted = [small(1)];
     store.put(&kept).await?;
-    // The second flush follows nothing but a delete.
+    // The second iteration deletes instead of putting, to check that a flush also makes a delete durable.
     for (expected, unflushed) in [(Present, small(2)), (Absent, small(3)), (Present, small(4))] {
         match expected {
             Present => store.put(&deleted).await?,
@@ -241,7 +243,7 @@ pub(super) async fn full_recovery(factory: &mut impl StoreFactory) -> CheckResul
     store.flush().await?;
     store.delete(&stored).await?;
     store.expect(Absent, &stored).await?;
-    // The failed put may have left a part of its block.
+    // Delete the refused block before retrying it, since the failed put may have left a partial copy.
     store.delete(&refused).await?;
     store.put(&refused).await?;
     store.flush().await?;
@@ -273,7 +275,7 @@ fn with_codec(codec: u64, (cid, bytes): &Block) -> Block {
     (Cid::new_v1(codec, *cid.hash()), bytes.clone())
 }
 
-/// Only SHA2-256 has a CIDv0.
+/// Returns the block under its CIDv0, or `None` if its hash isn't SHA2-256.
 fn version_0((cid, bytes): &Block) -> Option<Block> {
     Some((Cid::new_v0(*cid.hash()).ok()?, bytes.clone()))
 }
@@ -281,8 +283,8 @@ fn version_0((cid, bytes): &Block) -> Option<Block> {
 const DAG_PB: u64 = 0x70;
 const DAG_CBOR: u64 = 0x71;
 
-/// In the multicodec table's range for private use.
+/// A codec from the multicodec table's range for private use.
 const PRIVATE_CODEC: u64 = 0x30_0000;
 
-/// The last two equal [`RAW`] if a store truncates them.
+/// Codecs under which no test block is stored. The last two collide with [`RAW`] in a store that truncates codecs.
 const UNUSED_CODECS: [u64; 4] = [0, PRIVATE_CODEC, PRIVATE_CODEC + RAW, (1 << 62) + RAW];

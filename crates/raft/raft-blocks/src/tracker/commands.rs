@@ -12,12 +12,13 @@ use crate::rows::KeySet;
 use crate::tracker::state::{BlockTracker, RestorePhase, StartupPhase};
 
 impl<B: BlockStoreBackend> BlockTracker<B> {
-    /// Applies a command of `BlockNode` whose block is verified. Returns whether it added or released that caller's hold.
+    /// Applies a `BlockNode` command, whose block must already be verified. Returns whether it added or released the
+    /// hold of `BlockNode` on the block.
     pub(crate) fn apply(&mut self, key: &Key, effect: BlockEffect<B::Block>) -> io::Result<bool> {
         self.apply_as(Holder::BlockNode, key, effect)
     }
 
-    /// As [`apply`](Self::apply), for either caller.
+    /// As [`apply`](Self::apply), on behalf of `holder`: either `BlockNode` or the `StateLogic`.
     pub(crate) fn apply_as(&mut self, holder: Holder, key: &Key, effect: BlockEffect<B::Block>) -> io::Result<bool> {
         self.list.rows.begin_change();
         match effect {
@@ -34,26 +35,29 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         self.list.record_holds()
     }
 
-    /// Gives the logic a hold on a replicated block. Returns whether there is one.
+    /// Gives the `StateLogic` a hold on the block `key`, which keeps it from being deleted. Returns false if the block
+    /// isn't replicated.
     pub(crate) fn hold_for_logic(&mut self, key: &Key) -> io::Result<bool> {
         let Some(listed) = self.list.find(key)? else { return Ok(false) };
         self.add_hold(Some(&listed), key, |holds| holds.add(Holder::Logic, key)).map(|()| true)
     }
 
-    /// A put of a listed block is stored again, since that is how a caller repairs it.
+    /// Applies a put. The block is written to the store even if it is already listed, since a repeated put is how a
+    /// caller repairs a damaged copy.
     fn put(&mut self, holder: Holder, key: &Key, block: B::Block) -> io::Result<bool> {
         let (listed, is_new_hold) = self.list_for(holder, key)?;
         if !self.ownership.is_joining() {
             self.add_pending(listed.as_ref().unwrap_or(key), block)?;
         } else if listed.is_none() {
-            // A joining member has no vote yet. It stores nothing, so that replaying the group's past deletes removes
-            // none of its files.
+            // A member that is still joining has no vote, so it can just mark the block as missing. It stores nothing,
+            // so that replaying the group's past deletes removes none of the files that were already in its store.
             self.add_missing(key)?;
         }
         Ok(is_new_hold)
     }
 
-    /// Lists `key` with a hold. Returns the key under which it was listed before, and whether `holder` lacked a hold.
+    /// Adds `key` to the block list if necessary, and gives `holder` a hold on it. Returns the key under which the
+    /// block was already listed, if any, and whether the hold is new.
     fn list_for(&mut self, holder: Holder, key: &Key) -> io::Result<(Option<Key>, bool)> {
         let listed = self.list.find_own(key)?;
         let may_be_held = listed.is_some() || self.list.rules().has_adopted_multihashes();
@@ -62,7 +66,8 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         Ok((listed, !was_held))
     }
 
-    /// Adds a hold to the `listed` key. Without one, it lists `key`.
+    /// Adds a hold to the key `listed`. If `listed` is `None`, first inserts `key` into the block list, and adds the
+    /// hold to that.
     fn add_hold(&mut self, listed: Option<&Key>, key: &Key, add: impl FnOnce(&mut Holds)) -> io::Result<()> {
         let earlier = match listed {
             Some(listed) => self.list.holds(listed)?,
@@ -75,7 +80,8 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
 
     fn delete(&mut self, holder: Holder, key: &Key) -> io::Result<bool> {
         let HoldReleaseOutcome { was_held, unheld } = self.list.release_holds(key, holder)?;
-        // The logic can't cancel the adoption of a block that it merely names in a delete.
+        // Decide whether this delete cancels a concurrent adoption of the block. Once holders are recorded, a delete by
+        // the `StateLogic` does so only if it actually removes the block from the list.
         let voids_adoption = holder == Holder::BlockNode || self.list.rules().holds.is_none() || !unheld.is_empty();
         if voids_adoption && self.list.rules().recent_deletes.is_some() {
             self.list.rules_mut().recent_deletes.iter_mut().for_each(|deletes| deletes.push(key));
@@ -88,7 +94,8 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         Ok(was_held)
     }
 
-    /// Whether a delete may have overtaken an adoption. An adoption from release 0.6 has no mark, and is never void.
+    /// Whether an adoption must be ignored because its block may have been deleted since `mark`. An adoption from
+    /// release 0.6 has no mark, and is never ignored.
     fn is_void(&mut self, key: &Key, mark: Option<u64>) -> bool {
         let Some(mark) = mark else { return false };
         if self.list.rules().recent_deletes.is_none() {
@@ -106,7 +113,8 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         Ok(is_new_hold)
     }
 
-    /// The hold goes to any listed key with the multihash, since all of them share the adopted file.
+    /// Applies an adoption by multihash. The hold is added to any one listed key with that multihash, since all such
+    /// keys share the adopted file.
     fn adopt_multihash(&mut self, key: &Key) -> io::Result<bool> {
         if self.list.rules().holds.is_none() || self.list.rules().ignores_codecs {
             return self.adopt(key);
@@ -129,11 +137,13 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
     fn unlist(&mut self, key: &Key) -> io::Result<bool> {
         self.list.remove(key)?;
         let was_missing = self.clear_missing(key)?;
-        // A pending block may be about to replace a file that other CIDs share.
+        // Cancel the block's queued write, unless another CID still needs the same multihash: the write may be about to
+        // repair a file that they share.
         if self.pending_writes.get(key).is_some() && !self.list.needs_multihash(key)? {
             self.pending_writes.remove(key);
         }
-        // A joining member may have brought such a file along, to adopt it.
+        // Keep the file if a joining member never stored this block itself: the file may predate the member, and be
+        // meant for adoption.
         if was_missing && self.ownership.is_joining() {
             return Ok(false);
         }
@@ -156,7 +166,8 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         self.list.set_hold_record(key, record)
     }
 
-    /// Lists a key that only the snapshot has. Only this member's own snapshot vouches for a copy in its store.
+    /// Adds a key from the snapshot that the block list lacks. The block is marked as missing, unless this member wrote
+    /// the snapshot, which implies that its store has a copy.
     pub(crate) fn restore_key(&mut self, key: &Key, is_own_snapshot: bool) -> io::Result<()> {
         self.list.insert(key)?;
         if is_own_snapshot { Ok(()) } else { self.add_missing(key) }
@@ -182,7 +193,8 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         }
     }
 
-    /// Takes a put from a full snapshot, or from a log that a snapshot has replaced. The block must be verified.
+    /// Restores the block of a put from a full snapshot, or from a log that a snapshot has replaced. The block must be
+    /// verified.
     ///
     /// A put counts as durable once a majority has it in the log, so no member may drop such a copy when it installs a
     /// snapshot that has only the list.
@@ -191,11 +203,13 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
             Some(listed) => self.add_pending(&listed, block),
             None if self.ownership.is_joining() => Ok(()),
             None => {
-                // An earlier process may have stored it, and a power cut may then have torn the file of another CID.
+                // If another CID with the same multihash is listed, rewrite its block: an earlier process may have
+                // begun this put, and a power cut may have torn the file that both CIDs share.
                 if let Some(alias) = self.list.first_alias(KeySet::Listed, key)? {
                     self.add_pending(&alias, block)?;
                 }
-                // The put may be uncommitted, and the file may be older than the put.
+                // Don't delete the file while untracked files are protected: the put may never have been committed, and
+                // the file may predate it.
                 if self.ownership.record.protects_untracked() {
                     return Ok(());
                 }

@@ -23,13 +23,14 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         self.schedule.is_some()
     }
 
-    /// Whether the task has anything to start.
+    /// Whether a repair or a job is waiting for the background task to start it.
     pub(crate) fn has_waiting_work(&self) -> bool {
         let Some(schedule) = &self.schedule else { return false };
         self.has_queued_repairs() || JOBS.iter().any(|job| self.is_due(*job) && !schedule.running.contains_key(job))
     }
 
-    /// The next job to start. Each must be followed by [`end_job`](Self::end_job).
+    /// Returns the next job that is due, and marks it as running. The caller must later call
+    /// [`end_job`](Self::end_job).
     pub(crate) fn begin_job(&mut self, now: Instant) -> Option<StoreJob> {
         self.plan_retry(now);
         let schedule = self.schedule.as_ref()?;
@@ -49,12 +50,13 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
             StoreJob::Retry => None,
             StoreJob::Store if in_vain => Some(BACKOFF_MIN),
             _ if in_vain => Some(schedule.backoff(job)),
-            // A store may sync each write. With a pause, more puts share each sync, and fewer of the log's syncs have
-            // to wait for the disk.
+            // Pause between write batches, since a store may sync each one. More puts then share each sync, and fewer
+            // of the log's syncs have to wait for the disk.
             StoreJob::Store => Some(STORE_PAUSE_MAX.min(16 * duration)),
-            // A list in memory is written whole, which must not keep the disk busy.
+            // Pause for several times the save's duration: an in-memory block list is rewritten in full each time,
+            // which must not keep the disk busy.
             StoreJob::Save => Some(SAVE_PAUSE_MIN.max(4 * duration)),
-            // The check leaves the disk idle half of the time.
+            // Pause for as long as this step of the startup check took, so that the disk is idle half of the time.
             StoreJob::Check => Some(duration),
             _ => None,
         };
@@ -64,7 +66,7 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         *failures = if in_vain { failures.saturating_add(1) } else { 0 };
     }
 
-    /// When a job may become due without any other event.
+    /// The earliest time at which a job's pause ends, so that it may start without any other event.
     pub(crate) fn next_deadline(&self, now: Instant) -> Option<Instant> {
         self.schedule.as_ref()?.pauses.values().copied().filter(|end| now < *end).min()
     }
@@ -91,7 +93,8 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         is_idle && self.list.rows.count(KeySet::Missing) > 0
     }
 
-    /// The pause before a retry begins when the last attempt has ended.
+    /// Schedules the next attempt to fetch blocks that are still missing. The backoff begins only once the previous
+    /// attempt has ended.
     fn plan_retry(&mut self, now: Instant) {
         let is_needed = self.has_unsupplied_blocks();
         let Some(schedule) = &mut self.schedule else { return };
@@ -106,5 +109,6 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
 
 const STORE_PAUSE_MAX: Duration = Duration::from_millis(20);
 
-/// The minimum pause between saves. It lets many deletes share a save, but each frees its space about this much later.
+/// The minimum pause between two saves of the member's state. It lets many deletes share one save, but delays freeing
+/// their disk space by about this long.
 const SAVE_PAUSE_MIN: Duration = Duration::from_secs(1);

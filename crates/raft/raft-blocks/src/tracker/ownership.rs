@@ -1,7 +1,8 @@
 //! Decides whether the store is the member's own.
 //!
-//! A member writes a label into its store, and keeps that label in its [`OwnershipRecord`]. Each claim uses a new one, so a volume that
-//! returns after its mount point was refilled isn't recognised either. A store that keeps no label is recognised by its blocks.
+//! A member writes a label into its store, and keeps that label in its [`OwnershipRecord`]. Each time the member claims
+//! a store, it writes a new label. So if the member has refilled the empty mount point of an unmounted volume, that
+//! outdated volume isn't recognised when it is mounted again. A store that keeps no label is recognised by its blocks.
 
 use std::io;
 
@@ -55,7 +56,8 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         self.ownership.has_recognised_peer = has_one;
     }
 
-    /// The label of a recognised store, if it has one and the saved states rely on that store.
+    /// The ownership label that the store should have. `None` if the store has no label or isn't recognised, or if the
+    /// member's saved states contain the blocks, and so don't rely on the store.
     pub(crate) fn expected_label(&self) -> Option<String> {
         self.ownership.record.label.clone().filter(|_| self.has_saved_lists && self.ownership.is_recognised())
     }
@@ -78,7 +80,8 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         self.begin_inquiry();
     }
 
-    /// Records a successful claim: the store and the record now have the same label.
+    /// Records that the member has claimed the store as its own: the store and the member's `OwnershipRecord` now have
+    /// the same label.
     pub(crate) fn claimed(&mut self) {
         if self.ownership.is_unrecognised() {
             self.begin_inquiry();
@@ -87,8 +90,9 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         self.removals.request_scan();
     }
 
-    /// An unrecognised store becomes the member's own once it has every block. A volume that has returned is claimed once its
-    /// copies are saved as missing.
+    /// Whether to label the store as the member's own now. An unrecognised store is claimed once it has every block.
+    /// The original volume, mounted again after a run without it, is claimed once its possibly torn copies have been
+    /// saved as missing.
     pub(super) fn is_claim_due(&self) -> bool {
         let may_claim = self.ownership.is_recognised() || self.without_durable_copy() == Some(0);
         self.ownership.may_have_torn_copies() && self.stage == StartupPhase::Ready && may_claim

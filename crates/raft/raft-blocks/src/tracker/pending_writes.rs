@@ -7,7 +7,7 @@ use crate::backend::{BlockStoreBackend, PAGE_KEYS};
 use crate::key::Key;
 use crate::tracker::state::BlockTracker;
 
-/// Blocks for one write of the store.
+/// A batch of blocks to write to the store in one call.
 pub(crate) struct StoreBatch<Block> {
     pub(crate) keys: Vec<Key>,
     pub(crate) blocks: Vec<Block>,
@@ -25,30 +25,33 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         self.pending_writes.get(key).cloned()
     }
 
-    /// A mark that separates the blocks that are pending now from later ones.
+    /// Returns the sequence number of the next queued write. It serves as a mark that separates the blocks queued so
+    /// far from later ones.
     pub(crate) const fn pending_mark(&self) -> u64 {
         self.pending_writes.next_number
     }
 
-    /// The blocks from before `mark` that are still pending.
+    /// Returns the blocks that were queued before `mark`, and are still waiting to be written to the store.
     pub(crate) fn pending_before(&self, mark: u64) -> Vec<B::Block> {
         self.pending_writes.before(mark).map(|(_, block)| block.clone()).collect()
     }
 
-    /// Whether the caller of `apply` has to store or delete anything. It does if no task will, or if the store is volatile.
+    /// Whether `apply` must itself perform outstanding writes or removals, because no background task runs or the store
+    /// is volatile.
     pub(crate) fn writes_at_once(&self) -> bool {
         (!self.has_saved_lists || self.schedule.is_none()) && (self.pending_writes.count() > 0 || self.is_removal_due())
     }
 
-    /// Whether commands must wait for the store. They don't if it refuses blocks, since they may be the deletes that make space.
+    /// Whether so many blocks are waiting to be written that commands must wait for the store. Commands never wait for
+    /// a full store, since they may be the deletes that free space.
     pub(crate) fn has_backlog(&self) -> bool {
         let is_long =
             self.pending_writes.bytes > BACKLOG_BYTES_MAX || self.pending_writes.blocks.len() > BACKLOG_BLOCKS_MAX;
         is_long && self.may_store() && !self.pending_writes.is_refused()
     }
 
-    /// Fails if the pending blocks exceed their limit. That happens only on a member whose full store doesn't stop
-    /// puts.
+    /// Fails if the blocks waiting to be written exceed their size limit. That happens only if the group keeps
+    /// accepting puts while this member's store is full.
     pub(crate) fn check_pending_limit(&self) -> io::Result<()> {
         if self.pending_writes.bytes <= self.pending_writes.bytes_max {
             return Ok(());
@@ -69,7 +72,8 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
             || self.pending_writes.bytes > self.pending_writes.bytes_max / 2
     }
 
-    /// The oldest blocks from before `mark`, for the store.
+    /// Returns the next batch to write to the store: the oldest blocks queued before `mark`. `None` if there are none,
+    /// or the store must not be written yet.
     pub(crate) fn next_batch(&self, mark: u64) -> Option<StoreBatch<B::Block>> {
         let mut batch = StoreBatch { keys: Vec::new(), blocks: Vec::new() };
         let mut bytes = 0;
@@ -95,7 +99,7 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         was_refused && !self.pending_writes.is_refused()
     }
 
-    /// Records that the store had no space for a batch. Returns whether this is the first refusal of the period.
+    /// Records that the store had no space for a batch. Returns true if the store wasn't already known to be full.
     pub(crate) fn refused(&mut self, batch: &StoreBatch<B::Block>, error: &io::Error) -> bool {
         let Some(key) = batch.keys.iter().find(|key| self.pending_writes.get(key).is_some()) else { return false };
         let is_news = !self.pending_writes.is_refused();
@@ -111,5 +115,5 @@ const ENTRY_BYTES: usize = 400;
 const BACKLOG_BYTES_MAX: usize = 16 << 20;
 const BACKLOG_BLOCKS_MAX: usize = 8_192;
 
-/// A batch ends with the block that reaches this size.
+/// No further block is added to a write batch once it has this many bytes.
 const BATCH_BYTES: usize = 8 << 20;

@@ -10,17 +10,17 @@ use bytes::Bytes;
 use crate::key::Key;
 use crate::rows::{BufferedRowTable, KeySet};
 
-/// Called or dropped when an attempt at a repair has ended. It gets the block if the store had no space for it, can't
-/// read it back, or doesn't respond.
+/// The callback of a read that waits for a repair. It is called with the fetched block if the store had no space for
+/// it, can't read it back, or doesn't respond. Otherwise it is simply dropped when the repair attempt ends.
 pub(crate) type RepairWaiter = Box<dyn FnOnce(Bytes) + Send + Sync>;
 
 pub(super) struct RepairQueue {
     waiters: BTreeMap<Key, Vec<RepairWaiter>>,
-    /// The reads to which the store doesn't respond. They get a peer's copy directly.
+    /// The reads that timed out in the local store, by key. They get a peer's copy directly.
     relays: BTreeMap<Key, Vec<RepairWaiter>>,
     found: BTreeSet<Key>,
     in_flight: BTreeSet<Key>,
-    /// The number of batches that these keys are in.
+    /// The number of repair batches in progress, which together contain the keys of `in_flight`.
     batches: usize,
     pass: RepairPass,
     needs_pass: bool,
@@ -83,13 +83,14 @@ impl RepairQueue {
         self.waiters.contains_key(key)
     }
 
-    /// Takes keys for which reads wait.
+    /// Starts a repair batch with the keys that reads are waiting for, and returns them.
     pub(super) fn next_awaited(&mut self) -> Vec<Key> {
         let keys = self.waiters.keys().filter(|key| !self.in_flight.contains(key)).take(REPAIR_KEYS_MAX);
         self.begin(keys.cloned().collect())
     }
 
-    /// Takes the next keys for which no read is waiting.
+    /// Starts a background repair batch, and returns its keys: newly found missing blocks first, then the next page of
+    /// the pass over all missing blocks.
     pub(super) fn next(&mut self, rows: &BufferedRowTable) -> io::Result<Vec<Key>> {
         loop {
             let mut keys = Vec::from_iter(core::iter::from_fn(|| self.found.pop_first()).take(REPAIR_KEYS_MAX));
@@ -123,7 +124,7 @@ impl RepairQueue {
         keys
     }
 
-    /// Ends the attempt for a batch, and the wait of its reads.
+    /// Ends the repair attempt for a batch, and wakes the reads that wait for its blocks.
     pub(super) fn end(&mut self, keys: &[Key]) {
         self.batches = self.batches.saturating_sub(1);
         for key in keys {
@@ -141,7 +142,8 @@ impl RepairQueue {
         self.waiters.remove(key).unwrap_or_default()
     }
 
-    /// Leaves all but the awaited blocks to the next pass.
+    /// Suspends background repairs until the next pass over the missing blocks is requested. Blocks that reads are
+    /// waiting for are still repaired.
     pub(super) fn pause(&mut self) {
         self.found.clear();
         self.pass = RepairPass::Idle;
@@ -149,7 +151,7 @@ impl RepairQueue {
     }
 }
 
-/// The keys in one repair request.
+/// The maximum number of keys in one repair request.
 pub(crate) const REPAIR_KEYS_MAX: usize = 256;
 
 const FOUND_MAX: usize = 4_096;

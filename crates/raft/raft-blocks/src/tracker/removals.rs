@@ -18,7 +18,8 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         !self.removals.unsaved.is_empty() || !self.removals.saving.is_empty()
     }
 
-    /// Whether the next start would delete files again that are gone.
+    /// Whether the saved state still lists already removed files as due for removal, so that the next start would
+    /// delete them again.
     pub(crate) const fn has_stale_rows(&self) -> bool {
         self.removals.has_stale_rows
     }
@@ -51,8 +52,8 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
     }
 
     /// Whether files should be removed now. Removal waits until the member has caught up, because the rest of its log
-    /// may adopt a file whose delete it has just replayed. It needn't wait while a snapshot is being stored, since that
-    /// is newer than everything the member has applied.
+    /// may adopt a file whose delete it has just replayed. It needn't wait while a snapshot is being stored, since the
+    /// snapshot is newer than everything the member has applied.
     pub(crate) fn is_removal_due(&self) -> bool {
         let may_remove = match self.install {
             RestorePhase::Listing => false,
@@ -63,8 +64,8 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         may_remove && has_candidates && self.list.rows.count(KeySet::Deleted) > 0
     }
 
-    /// Some of the keys whose files are to be deleted now. The caller must write nothing else until it has called
-    /// [`removed`](Self::removed).
+    /// Returns the next batch of keys whose files should be deleted now. The caller must make no other write to the
+    /// store until it has called [`removed`](Self::removed).
     pub(crate) fn begin_removal(&mut self) -> io::Result<Vec<Key>> {
         let mut keys = Vec::new();
         for key in if self.is_removal_due() { self.next_candidates()? } else { Vec::new() } {
@@ -108,8 +109,8 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
     /// Records that the store has deleted the files of `keys`.
     pub(crate) fn removed(&mut self, keys: &[Key]) -> io::Result<()> {
         self.removals.events += 1;
-        // A block that was put again meanwhile is pending, and may get a new file. A volume that isn't mounted still
-        // has its file.
+        // Keep a key in the deleted set if its file may exist after all: a block that was put again meanwhile may get a
+        // new file, and an unrecognised store may be standing in for an unmounted volume that still has the file.
         for key in keys.iter().filter(|key| self.pending_writes.get(key).is_none() && self.ownership.is_recognised()) {
             let had_row = self.list.rows.set(KeySet::Deleted, key, false)?;
             self.removals.has_stale_rows |= had_row && self.has_saved_lists;
@@ -127,8 +128,8 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         Ok(!is_in_saved_state && !self.list.needs_multihash(key)?)
     }
 
-    /// Deleted keys whose files may no longer be needed. A key whose file is still needed becomes a candidate again
-    /// after the delete, or the release of the view, that it waits for.
+    /// Returns the next deleted keys to consider for file removal. A key whose file is still needed is considered again
+    /// after the other CID that needs it is deleted, or the snapshot that needs it is released.
     fn next_candidates(&mut self) -> io::Result<Vec<Key>> {
         if self.removals.saved.has_overflowed {
             self.removals.saved = BoundedMultihashSet::default();
@@ -153,7 +154,7 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
     }
 }
 
-/// A save that has begun.
+/// The tracker's state when a save of the block list began, to be passed to `saved` once it succeeds.
 pub(crate) struct StartedListSave {
     ends_start: bool,
     removal_events: u64,

@@ -48,7 +48,8 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         KeySet::Lost(self.inquiry)
     }
 
-    /// Queues the block for repair, if it is listed and not pending.
+    /// Marks the block as missing and queues it for repair, if it is in the block list and isn't waiting to be written
+    /// to the store.
     pub(crate) fn set_missing(&mut self, key: &Key) -> io::Result<()> {
         if self.list.has(key)? { self.add_missing(key) } else { Ok(()) }
     }
@@ -61,7 +62,7 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         Ok(())
     }
 
-    /// Returns whether the block was missing.
+    /// Clears the block's missing and lost status. Returns whether it was missing.
     pub(super) fn clear_missing(&mut self, key: &Key) -> io::Result<bool> {
         self.set_absence(key, BlockAbsenceVerdict::Unknown)?;
         self.list.rows.set(KeySet::Missing, key, false)
@@ -81,7 +82,8 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         Ok(())
     }
 
-    /// The next keys for the check after a start. If the store may have torn copies, all of them are missing.
+    /// Returns the next page of keys for the startup check to look up in the store. If the store may have torn copies,
+    /// marks them all as missing instead, so that each is verified.
     pub(crate) fn begin_check(&mut self) -> io::Result<KeyPage> {
         let StartupPhase::Checking { after } = &self.stage else { return Ok(KeyPage::default()) };
         let mut page = self.list.rows.page(KeySet::Listed, after.as_ref(), PAGE_KEYS)?;
@@ -107,9 +109,11 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         PreReadTrackerState { settled: is_settled.then_some(self.restores), removal_events: self.removals.events }
     }
 
-    /// The verdict for a read that began at `mark`, and found no intact copy without failing.
+    /// Returns how certain it is that this member lacks the block, after a read that began at `mark` completed without
+    /// finding an intact copy.
     pub(crate) fn absence(&self, key: &Key, mark: PreReadTrackerState) -> BlockAbsenceVerdict {
-        // A joining member hasn't stored the puts in its log.
+        // A joining member can't confirm that it lacks a block: its log may contain puts that it hasn't written to the
+        // store.
         let is_settled =
             mark.settled.is_some() && mark.settled == self.read_mark().settled && !self.ownership.is_joining();
         if !is_settled || !self.is_missing(key).unwrap_or(false) {
@@ -131,8 +135,9 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         Ok(is_current)
     }
 
-    /// Whether fetched blocks may be stored yet. A power cut may tear a fetched copy. The next start notices that only
-    /// if the saved state has the block as missing.
+    /// Whether blocks fetched from peers may be written to the store yet. They may only after the startup check has
+    /// been saved: a power cut may tear a fetched copy, and the next start notices that only if the saved state records
+    /// the block as missing.
     pub(crate) fn may_store_fetched(&self) -> bool {
         self.is_checked()
     }
@@ -177,7 +182,8 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         self.inquiry
     }
 
-    /// Forgets which blocks are lost, and asks for the missing ones again unless that is under way.
+    /// Starts a new inquiry into which blocks are lost: discards the previous results, and asks the members for the
+    /// missing blocks again, unless that is already in progress.
     pub(crate) fn begin_inquiry(&mut self) {
         let rows = &mut self.list.rows;
         let lost = KeySet::Lost(self.inquiry);
@@ -188,7 +194,8 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         self.inquiry += 1;
     }
 
-    /// Records the group's verdict on a block: the least certain verdict that any member gave during `inquiry`.
+    /// Records whether a missing block is lost. `absence` is the least certain verdict that any member gave during
+    /// `inquiry`, and is ignored if a newer inquiry has begun.
     pub(crate) fn conclude(&mut self, key: &Key, absence: BlockAbsenceVerdict, inquiry: u64) -> io::Result<()> {
         if absence != BlockAbsenceVerdict::Unknown && inquiry == self.inquiry && self.is_missing(key)? {
             self.progress += u64::from(absence == BlockAbsenceVerdict::Confirmed && !self.is_lost(key)?);
@@ -202,7 +209,7 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         self.list.rows.set(KeySet::Unconfirmed, key, absence == BlockAbsenceVerdict::Unconfirmed).map(drop)
     }
 
-    /// Makes a read wait for the next attempt at a repair. Without a task, `waiter` is dropped at once.
+    /// Makes a read wait for the next attempt at a repair. If no background task runs, `waiter` is dropped at once.
     pub(crate) fn await_repair(&mut self, key: &Key, waiter: RepairWaiter) {
         if self.schedule.is_some() {
             self.queue.wait(key, waiter);
@@ -225,7 +232,7 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         self.queue.is_awaited(key)
     }
 
-    /// Whether the store has lost a block that it once had, since the last call.
+    /// Returns whether, since the last call, a block that the store once had was found missing or damaged.
     pub(crate) fn take_found_damage(&mut self) -> bool {
         core::mem::take(&mut self.queue.has_found_damage)
     }
@@ -234,8 +241,9 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         !self.queue.is_idle() && self.install == RestorePhase::Finished && !self.ownership.is_undecided()
     }
 
-    /// The next batch of missing blocks, if one may start. Each peer gets two, so that it sends one while this member stores the
-    /// other. Reads may add two more, and only they fetch blocks, without storing them, before the check after a start has ended.
+    /// Returns the next batch of missing blocks to repair, if one may start. Two batches per peer may run, so that a
+    /// peer sends one while this member stores the other. Blocks that reads are waiting for may use two more batches.
+    /// Until the startup check has ended, only those blocks are fetched, and they aren't stored.
     pub(crate) fn begin_repair(&mut self, peers: usize) -> io::Result<Option<Vec<Key>>> {
         if !self.has_queued_repairs() {
             return Ok(None);
@@ -248,10 +256,11 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         Ok(Some(keys).filter(|keys| !keys.is_empty()))
     }
 
-    /// Ends the attempt for a batch, and the wait of its reads.
+    /// Ends the repair attempt for a batch, and wakes the reads that wait for its blocks.
     pub(crate) fn end_repair(&mut self, keys: &[Key], inquiry: u64) -> io::Result<()> {
         self.queue.end(keys);
-        // An inquiry that began meanwhile needs its own responses.
+        // If a new inquiry into lost blocks began during this batch, the batch's responses don't count for it, so ask
+        // again for the blocks that are still missing.
         for key in keys.iter().filter(|_| inquiry != self.inquiry) {
             if self.list.rows.contains(KeySet::Missing, key)? {
                 self.queue.request_pass();
@@ -261,5 +270,5 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
     }
 }
 
-/// The peers from which blocks are fetched at the same time.
+/// The maximum number of peers by which the limit of concurrent repair batches is scaled.
 const PEERS_MAX: usize = 4;

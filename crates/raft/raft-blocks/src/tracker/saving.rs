@@ -14,10 +14,10 @@ use crate::rows::FrozenRowLayers;
 use crate::rows::map::RowRange;
 use crate::tracker::state::{BlockTracker, UnflushedWrites};
 
-/// A flush that has begun.
+/// The repairs and block list changes that a running flush of the store covers.
 pub(crate) struct StartedFlush {
     repairs: u64,
-    /// To be written once the store is flushed.
+    /// The block list changes to write to the table once the store is flushed.
     pub(crate) rows: Option<FrozenRowLayers>,
 }
 
@@ -41,42 +41,46 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         self.unflushed.blocks = self.unflushed.blocks.saturating_add(blocks.len());
     }
 
-    /// Makes the present state the next one that the table gets.
+    /// Seals the current state of the block list, so that the next flush writes it to the table.
     pub(crate) fn seal(&mut self) -> io::Result<()> {
         self.unflushed.sealed_mark = self.pending_mark();
         self.list.seal()
     }
 
-    /// Seals the state if it takes much memory. Within a transaction, only a restore may do so: a start would repeat it.
+    /// Seals the block list's write buffer if it is full. In the middle of a transaction, this is allowed only for a
+    /// snapshot restore, since the next start repeats an interrupted restore.
     pub(crate) fn limit_rows(&mut self, is_restoring: bool) -> io::Result<()> {
         let rows = &self.list.rows;
         if rows.is_buffer_full() && (is_restoring || !rows.has_uncommitted()) { self.seal() } else { Ok(()) }
     }
 
-    /// Flushes are frequent, because a large one would hold up the syncs of the log, and so cause elections.
+    /// Whether the store should be flushed. The thresholds are low, because a large flush would delay the Raft log's
+    /// syncs, and so cause elections.
     pub(crate) fn is_flush_due(&self) -> bool {
         let UnflushedWrites { bytes, blocks, repairs, .. } = self.unflushed;
         let is_large = bytes >= UNFLUSHED_BYTES_MAX || blocks.max(repairs as usize) >= UNFLUSHED_BLOCKS_MAX;
         self.is_durable && is_large || self.list.rows.sealed_buffers() > 0
     }
 
-    /// Whether the caller must flush before it continues, since no task will, or to limit the rows in memory.
+    /// Whether the caller must flush before it continues, because no background task will, or because too many sealed
+    /// write buffers are in memory.
     pub(crate) fn must_flush(&self) -> bool {
         self.is_flush_due() && (self.schedule.is_none() || self.list.rows.sealed_buffers() > SEALED_BUFFERS_MAX)
     }
 
-    /// How long `commands` wait for a running flush.
+    /// The backpressure delay after applying `commands` commands: the longest time to wait for a running flush.
     pub(crate) fn pause_for(&self, commands: usize) -> Duration {
         backpressure(self.list.rows.sealed_buffers(), commands)
     }
 
-    /// The pending blocks from before this mark should reach the store before the next flush, or the table has to take
-    /// them.
+    /// The write queue's mark when the state was last sealed. Blocks queued before it should reach the store before the
+    /// next flush; otherwise their bytes must be saved in the table.
     pub(crate) const fn sealed_mark(&self) -> u64 {
         self.unflushed.sealed_mark
     }
 
-    /// Must precede the flush of the store. One flush runs at a time, and a failed one is the last.
+    /// Records the start of a flush, and returns what it covers. Call it before flushing the store. Only one flush runs
+    /// at a time, and none follows a failed one.
     pub(crate) fn begin_flush(&mut self) -> StartedFlush {
         self.unflushed.bytes = 0;
         self.unflushed.blocks = 0;
@@ -96,7 +100,7 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         StartedFlush { repairs: self.unflushed.repairs, rows }
     }
 
-    /// Records that the store is flushed, and that the table has the rows.
+    /// Records that the store is flushed, and that the sealed block list changes are written to the table.
     pub(crate) fn flushed(&mut self, flush: &StartedFlush) {
         self.unflushed.repairs -= flush.repairs;
         if let Some(rows) = &flush.rows {
@@ -105,8 +109,9 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
     }
 }
 
-/// How long `commands` wait for a table that lags by `layers`. The pause grows until commands arrive no faster than the table
-/// takes them, so that none has to wait for a whole flush, and reads pass in between.
+/// Returns the delay for `commands` commands while `layers` sealed write buffers are waiting to be written to the
+/// table. The delay grows until commands arrive no faster than the table absorbs them, so that no command has to wait
+/// for an entire flush, and reads can run in between.
 pub(crate) fn backpressure(layers: usize, commands: usize) -> Duration {
     let steps = layers.saturating_sub(1).min(SEALED_BUFFERS_MAX) as u32;
     let each = if steps == 0 { Duration::ZERO } else { FIRST_PAUSE * 3_u32.pow(steps - 1) };
@@ -116,7 +121,8 @@ pub(crate) fn backpressure(layers: usize, commands: usize) -> Duration {
 const UNFLUSHED_BYTES_MAX: usize = 8 << 20;
 const UNFLUSHED_BLOCKS_MAX: usize = 8_192;
 
-/// With this many sealed layers, further commands wait for the table.
+/// The maximum number of sealed write buffers in memory. Beyond it, commands wait until the buffers are written to the
+/// table.
 const SEALED_BUFFERS_MAX: usize = 5;
 /// The initial backpressure delay for each command.
 const FIRST_PAUSE: Duration = Duration::from_micros(50);

@@ -21,7 +21,8 @@ pub(crate) struct BlockTracker<B: BlockStoreBackend> {
     pub(super) list: BlockList,
     /// Whether the store outlasts the process.
     pub(super) is_durable: bool,
-    /// Whether a member saves states that list blocks without containing them. Otherwise no saved state needs a file.
+    /// Whether the member's saved states list the blocks without containing their bytes, and so depend on the files in
+    /// the store.
     pub(super) has_saved_lists: bool,
     pub(super) stage: StartupPhase,
     pub(super) install: RestorePhase,
@@ -30,27 +31,27 @@ pub(crate) struct BlockTracker<B: BlockStoreBackend> {
     pub(super) unflushed: UnflushedWrites,
     pub(super) removals: PendingBlockRemovals,
     pub(super) queue: RepairQueue,
-    /// `None` while no task runs.
+    /// The timing of background jobs; `None` while no background task runs.
     pub(super) schedule: Option<JobSchedule>,
     /// The number of the current inquiry: a round of asking all members for the missing blocks, to find out which are
     /// lost.
     pub(super) inquiry: u64,
-    /// The number of restores so far.
+    /// The number of snapshot restores since the start.
     pub(super) restores: u64,
     /// Whether the store had no space for the last fetched block.
     pub(super) has_refused_fetched: bool,
     pub(super) last_error: Option<StoreError>,
-    /// Rises whenever the member gets closer to being complete.
+    /// A counter that increases whenever the member gets closer to having all blocks.
     pub(super) progress: u64,
-    /// The missing blocks that were fetched since the start.
+    /// The number of missing blocks that were fetched since the start.
     pub(super) repaired: u64,
 }
 
-/// The member's progress after a start.
+/// The phase that the member's block store has reached since the member started.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum StartupPhase {
-    /// The member applies the entries that were committed before the start. Only a list that was loaded needs the
-    /// check.
+    /// The member is applying the entries that were committed before its start. `needs_check` says whether the store
+    /// must then be checked for every listed block, as after loading a saved block list.
     Replaying {
         needs_check: bool,
     },
@@ -69,7 +70,7 @@ pub(super) enum StartupPhase {
 pub(super) enum RestorePhase {
     /// The list is being replaced, and is still partly the old one.
     Listing,
-    /// The blocks of the snapshot or of the old log are being stored.
+    /// The blocks from the snapshot, or from the log that it replaces, are being written to the store.
     Storing,
     Finished,
 }
@@ -82,15 +83,17 @@ pub(super) struct StoreError {
     pub(super) is_unrepairable: bool,
 }
 
-/// The writes since the last flush began, and which pending blocks the table has.
+/// Counts the store's writes since the last flush began, and tracks which not yet stored blocks are saved in the table.
 #[derive(Default)]
 pub(super) struct UnflushedWrites {
     pub(super) bytes: usize,
     pub(super) blocks: usize,
-    /// The copies that no log entry protects. They count as missing until a flush has ended.
+    /// The number of repaired blocks that aren't flushed yet. No log entry could restore them, so they count as missing
+    /// until a flush has ended.
     pub(super) repairs: u64,
-    /// The `pending_mark` of the newest sealed state.
+    /// The value of `pending_mark` when the block list was last sealed.
     pub(super) sealed_mark: u64,
-    /// The pending blocks that the table has, or gets from the running flush.
+    /// The blocks whose bytes are saved in the table, or will be by the running flush, because they weren't in the
+    /// store yet.
     pub(super) in_table: BTreeSet<Key>,
 }

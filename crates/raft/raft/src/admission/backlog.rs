@@ -1,4 +1,4 @@
-//! How far this member and a majority of the voters are behind in applying.
+//! Tracks how far this member, and a majority of the voters, lag in applying committed entries.
 //!
 //! A voter counts as behind only while it reports a backlog. A voter that is down therefore delays no writes. Otherwise
 //! the loss of a fast member would stop all writes until a slow one had caught up.
@@ -20,8 +20,8 @@ pub(crate) struct ApplyBacklogTracker {
     unapplied: VecDeque<(LogIndex, Instant)>,
     own: Duration,
     own_cost: ApplyCost,
-    /// The seconds that this member needs to apply the commands that the majority has applied since this member was
-    /// last idle, minus the time that has passed since then.
+    /// How many seconds of apply work this member lags behind the majority: the time that it needs for the commands
+    /// that the majority has applied since this member was last idle, minus the time that has passed since then.
     lag_seconds: f64,
     sampled: Option<Instant>,
     applied: LogIndex,
@@ -36,12 +36,12 @@ pub(crate) struct ApplyBacklogTracker {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct BacklogReport {
     pub(crate) applied: LogIndex,
-    /// For how long its oldest committed entry has waited.
+    /// How long the voter's oldest committed but unapplied entry has been waiting.
     pub(crate) delay: Duration,
     pub(crate) cost: ApplyCost,
 }
 
-/// This member's state at a sample.
+/// This member's commit index, applied index and membership at the moment when its backlog is sampled.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct BacklogSample<'a> {
     pub(crate) committed: LogIndex,
@@ -49,13 +49,14 @@ pub(crate) struct BacklogSample<'a> {
     pub(crate) membership: &'a Membership,
 }
 
-/// A majority of the voters has reported these values, or worse ones.
+/// The apply backlog of the majority. For each value, a majority of the voters has reported that value or a worse one.
 #[derive(Debug, Default)]
 struct MajorityBacklog {
     applied: Option<LogIndex>,
     delay: Duration,
     cost: ApplyCost,
-    /// As `delay`, but this member counts too, as it does for `cost`.
+    /// Like `delay`, but computed with this member's own backlog in addition to the other voters' reports, as `cost`
+    /// is.
     delay_with_own: Duration,
     /// Whether a majority, including this member, has entries to apply.
     is_busy: bool,
@@ -78,7 +79,8 @@ impl ApplyBacklogTracker {
         }
     }
 
-    /// Returns whether this member has applied entries since the last sample, or has any to apply.
+    /// Updates the measurements of this member's apply backlog. Returns whether it has applied entries since the last
+    /// sample, or has any to apply.
     pub(crate) fn sample(&mut self, progress: BacklogSample<'_>, cost: ApplyCost, now: Instant) -> bool {
         let BacklogSample { committed, applied, membership } = progress;
         self.own_cost = cost;
@@ -97,7 +99,7 @@ impl ApplyBacklogTracker {
         core::mem::replace(&mut self.applied, applied) < applied || applied < committed
     }
 
-    /// Takes the report of a voter.
+    /// Records another voter's report of its apply backlog.
     pub(crate) fn take_report(&mut self, from: NodeId, mut report: BacklogReport, now: Instant) {
         // Limit the cost, which might otherwise overflow. At a higher cost, no batch would get a response in time
         // anyway.
@@ -120,7 +122,7 @@ impl ApplyBacklogTracker {
         Duration::try_from_secs_f64(work.min(age * slowness).max(age)).unwrap_or(Duration::MAX)
     }
 
-    /// This member's time for a command as a multiple of the majority's, and at least one.
+    /// This member's apply time per command divided by the majority's, and at least one.
     fn slowness(&self) -> f64 {
         let pace = self.majority.cost.per_command;
         if pace.is_zero() { 1.0 } else { self.own_cost.per_command.div_duration_f64(pace).max(1.0) }
@@ -137,7 +139,7 @@ impl ApplyBacklogTracker {
         self.members
     }
 
-    /// An entry beyond which a majority has applied nothing, if one is known.
+    /// A log index that a majority of the voters is known not to have applied beyond, if there is one.
     pub(crate) const fn majority_applied(&self) -> Option<LogIndex> {
         self.majority.applied
     }
@@ -150,8 +152,9 @@ impl ApplyBacklogTracker {
         self.majority.cost
     }
 
-    /// Recomputes the majority's values. Reported costs don't expire, so that they can size the first batches after a
-    /// pause. Every majority has a running member, which renews them.
+    /// Recomputes the majority's backlog and apply cost from the voters' reports. Reported costs never expire, so that
+    /// they can size the first batches after an idle period. Every majority includes a running member, whose reports
+    /// refresh them.
     fn update_majority(&mut self, now: Instant) {
         let lifetime = REPORT_INTERVALS * sample_interval(self.request_timeout);
         let costs = || self.reports.values().map(|(report, _)| report.cost).chain([self.own_cost]);
@@ -172,7 +175,7 @@ impl ApplyBacklogTracker {
         };
     }
 
-    /// The highest value that a majority of the voters reaches.
+    /// Returns the highest value that a majority of the voters reach or exceed; `None` if there are too few `values`.
     fn reached_by_majority<T: Ord>(&self, values: impl Iterator<Item = T>) -> Option<T> {
         let mut values = Vec::from_iter(values);
         values.sort_unstable();
@@ -180,8 +183,8 @@ impl ApplyBacklogTracker {
     }
 }
 
-/// The time between two backlog samples: a sixteenth of the window. Waiting for a report wastes about that share of the
-/// window.
+/// The time between two backlog samples: a sixteenth of the admission window, which is half the request timeout.
+/// Waiting for a report wastes about that fraction of the window.
 pub(crate) fn sample_interval(request_timeout: Duration) -> Duration {
     (request_timeout / 32).max(Duration::from_millis(10))
 }

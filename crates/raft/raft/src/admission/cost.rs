@@ -26,7 +26,7 @@ pub(crate) struct ApplyCost {
 
 #[derive(Debug)]
 pub(crate) struct ApplyCostEstimator {
-    /// The time constant with which measurements lose their weight.
+    /// The time constant of the exponential decay of older measurements.
     memory: Duration,
     updated: Option<Instant>,
     sums: RegressionSums,
@@ -102,8 +102,8 @@ impl ApplyCostEstimator {
         (1.0 - self.own_share(1.0, per_command, now)).max(0.0)
     }
 
-    /// Caps an unexpectedly long apply time, since the apply may have waited for a read. Only the second slow apply in
-    /// a row counts in full.
+    /// Caps an unexpectedly long apply time, since the apply may have been blocked by a concurrent read. Only the
+    /// second slow apply in a row counts in full.
     fn without_outlier(&mut self, commands: f64, seconds: f64) -> f64 {
         if self.updated.is_none() {
             return seconds;
@@ -121,7 +121,8 @@ impl ApplyCostEstimator {
 }
 
 impl RegressionSums {
-    /// The time of an apply without commands, if the sizes differ enough to tell.
+    /// Estimates the fixed time of an apply call in seconds, as the intercept of the regression line. `None` if the
+    /// batch sizes vary too little.
     fn intercept(&self) -> Option<f64> {
         let commands = self.commands / self.applies;
         let seconds = self.seconds / self.applies;
@@ -132,8 +133,9 @@ impl RegressionSums {
     }
 }
 
-/// A group that is busy for this share of the time is halfway between idle and busy. The first batches of a writer
-/// in a group of up to eight are more work than that, so its share grows within one round trip.
+/// The weight of the idle default in `own_share`: in a group that is busy for this fraction of the time, the default
+/// and the measured share count equally. The first batches of a writer in a group of up to eight members are more work
+/// than that, so its share grows within one round trip.
 const IDLE_WORK: f64 = 1.0 / 32.0;
 
 /// The minimum standard deviation of the batch sizes, as a share of their mean, for estimating the fixed cost. Noise in
@@ -144,7 +146,8 @@ const SPREAD_MIN: f64 = 1.0 / 8.0;
 pub(crate) mod tests {
     use super::{ApplyCostEstimator, ApplySample, Duration, Instant, LogIndex};
 
-    /// Records applies that follow each other, each with its commands and milliseconds.
+    /// Returns an estimator that has recorded consecutive apply calls, each given as its number of commands and its
+    /// duration in milliseconds.
     fn estimator(applies: &[(usize, u64)]) -> (ApplyCostEstimator, Instant) {
         let mut estimator = ApplyCostEstimator::new(Duration::from_secs(5));
         let mut now = Instant::now();

@@ -1,4 +1,4 @@
-//! Refuses the blocks that a store has no space for, or that could end up on an unmounted volume.
+//! Refuses new blocks while a voter's block store is full, or its volume may not be mounted.
 
 use blockraft_types::NodeId;
 use tokio::time::{Instant, sleep};
@@ -17,8 +17,8 @@ impl<A: App> RunningMember<A> {
         self.check_stores(&own).map(|()| !own.is_recognised && !self.has_recognised_peer())
     }
 
-    /// Waits until a block store is recognised. Right after a start, no member knows yet whether the blocks that its
-    /// store lacks exist anywhere else.
+    /// Waits until this member or a connected voter has recognised its block store as the one that it had before. Right
+    /// after a start, no member knows yet whether the blocks that its store lacks exist anywhere else.
     pub(crate) async fn until_a_store_is_recognised(&self, deadline: Instant) -> Result<(), Error> {
         while self.admit_blocks()? {
             if Instant::now() >= deadline {
@@ -29,7 +29,7 @@ impl<A: App> RunningMember<A> {
         Ok(())
     }
 
-    /// Why the puts that wait in the queue must not enter the log now.
+    /// Returns the error with which to fail the queued puts, if a voter's block store is full or may be unmounted.
     pub(crate) fn refusal_of_puts(&self) -> Option<Error> {
         self.check_stores(&self.store.as_ref()?.report()).err()
     }

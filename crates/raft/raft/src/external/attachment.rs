@@ -12,11 +12,11 @@ use crate::snapshot::Snapshot;
 use crate::storage::checked_file;
 use crate::storage::files::{FileStore, if_found};
 
-/// The member to which an [`ExternalStore`](crate::ExternalStore) is attached.
+/// Describes the member to which an [`ExternalStore`](crate::ExternalStore) is attached.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct StoreAttachment {
-    /// Differs between any two groups, also between a group and one that was restored from its backup.
+    /// The group's unique name. A group that was restored from a backup has a different name than the original.
     pub group: String,
     /// The member's id.
     pub member: NodeId,
@@ -24,10 +24,10 @@ pub struct StoreAttachment {
     pub is_initial_member: bool,
     /// Whether the program has called [`take_over_store`](crate::Builder::take_over_store).
     pub takes_over_store: bool,
-    /// The record that the store last [saved](LocalStoreRecord::save). It is empty in a new directory, and `None` in one of
-    /// blockraft 0.6 or earlier.
+    /// The record that the store last [saved](LocalStoreRecord::save). It is empty in a new directory, and `None` in a
+    /// directory created by blockraft 0.6 or earlier.
     pub saved_record: Option<Vec<u8>>,
-    /// Where the store keeps its record.
+    /// The handle through which the store saves its local record in the member's directory.
     pub record: LocalStoreRecord,
     /// Whether the member saves its state as full snapshots, which contain the blocks.
     pub saves_blocks: bool,
@@ -39,15 +39,17 @@ pub struct StoreAttachment {
     pub max_log_bytes: u64,
 }
 
-/// A member on an empty storage, to which an [`ExternalStore`](crate::ExternalStore) may object.
+/// Describes a member that starts on an empty storage, so that its [`ExternalStore`](crate::ExternalStore) can refuse
+/// to be used by it.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct NewMemberInfo {
-    /// The [group](StoreAttachment::group) that the member is about to record. `None` if it would bootstrap one.
+    /// The [group](StoreAttachment::group) that the member is about to join. `None` when checking whether it may
+    /// bootstrap one.
     pub group: Option<String>,
     /// Whether the program has called [`take_over_store`](crate::Builder::take_over_store).
     pub takes_over_store: bool,
-    /// Whether the member would bootstrap alone, although the program hasn't asked for that.
+    /// Whether the member would bootstrap a single-node group although `Builder::bootstrap` wasn't called.
     pub bootstraps_implicitly: bool,
 }
 
@@ -75,8 +77,8 @@ impl fmt::Debug for LocalStoreRecord {
     }
 }
 
-/// Writes the empty record. This must precede the recording of the group, since a group without a record counts as one
-/// from an older release.
+/// Writes an empty store record. Call this before storing the member's group: a directory with a group but no store
+/// record is taken for one from an older release.
 pub(crate) fn mark_new(files: &dyn FileStore) -> io::Result<()> {
     write(files, &[])
 }

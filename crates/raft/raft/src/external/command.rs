@@ -4,14 +4,14 @@ use core::any::Any;
 
 use bytes::Bytes;
 
-/// A copy of a command, which its member applies instead of decoding and verifying the command again.
+/// An unencoded copy of a command. The proposing member applies it instead of decoding and verifying the command again.
 pub type OriginalCommand = Box<dyn Any + Send>;
 
 /// A committed command.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct EncodedCommand {
-    /// The encoding, which shares the memory of its log entry.
+    /// The encoded command, which shares memory with its log entry.
     pub bytes: Bytes,
     /// The result of [`ExternalCommands::original`](crate::ExternalCommands::original), if this member proposed the
     /// command.

@@ -1,4 +1,4 @@
-//! An [`ExternalStore`] within an application, through any number of wrappers.
+//! Gives a member access to the [`ExternalStore`] inside its application, through any number of wrapper applications.
 
 use core::fmt;
 use std::io;
@@ -16,12 +16,12 @@ pub struct ExternalData<A, C>(Box<dyn WrappedStore<A, C>>, GrowthCheck<A, C>);
 type GrowthCheck<A, C> = Arc<dyn Fn(&A, &C, LogIndex) -> bool + Send + Sync>;
 
 impl<A: 'static, C: 'static> ExternalData<A, C> {
-    /// For an application whose commands and snapshots are those of `store`.
+    /// Creates the value for an application that consists only of `store`, with the same commands and snapshots.
     pub fn new(store: Arc<dyn ExternalCommands<C>>) -> Self {
         Self(Box::new(InnermostStore(store)), Arc::new(|_, _, _| false))
     }
 
-    /// For an application `W` that contains `A`, and whose commands are `D`.
+    /// Adapts this value to a wrapper application `W`, which contains `A` and has commands of type `D`.
     ///
     /// - `inner` finds `A` in `W`.
     /// - `commands` finds all commands of `A` that a command of `W` may apply. They must be part of that command: a member
@@ -41,8 +41,9 @@ impl<A: 'static, C: 'static> ExternalData<A, C> {
         ExternalData(Box::new(WrapperAdapter { data: self, inner, commands, snapshot }), Arc::new(grows))
     }
 
-    /// For an application that stores more than blocks. `grows` says whether a command would enlarge that state at a log index, and
-    /// must change nothing. It runs only while a voter's [volume is full](ExternalStore::is_volume_full), and may block.
+    /// Adds a check for an application that stores other state besides blocks. `grows` returns whether a command,
+    /// applied at the given log index, would enlarge that state. It must have no side effects, runs only while a
+    /// voter's [volume is full](ExternalStore::is_volume_full), and may block.
     #[doc(hidden)]
     #[must_use]
     pub fn with_growth_check(self, grows: fn(&A, &C, LogIndex) -> bool) -> Self {
@@ -89,7 +90,7 @@ impl<A, C> fmt::Debug for ExternalData<A, C> {
     }
 }
 
-/// The store, as one application in a chain of wrappers sees it.
+/// Access to the block store from application `A`, which may wrap the store in several layers.
 trait WrappedStore<A, C>: Send + Sync {
     fn store(&self) -> Arc<dyn ExternalStore>;
     fn snapshot_for(&self, app: &A, purpose: SnapshotPurpose) -> Option<Snapshot>;
@@ -97,7 +98,7 @@ trait WrappedStore<A, C>: Send + Sync {
     fn check(&self, command: &C) -> io::Result<()>;
     fn salvage(&self, command: &C) -> io::Result<()>;
     fn finish_salvage(&self) -> io::Result<()>;
-    /// The store, if the commands of `A` are its own.
+    /// Returns the store if it takes commands of type `C` directly, and `None` if `A` is a wrapper.
     fn unwrapped(&self) -> Option<&dyn ExternalCommands<C>>;
 }
 

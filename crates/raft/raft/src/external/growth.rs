@@ -11,7 +11,7 @@ use crate::running_member::RunningMember;
 use crate::snapshot::decode;
 
 impl<A: App> RunningMember<A> {
-    /// This member or a connected voter, if its volume has no space for a larger state.
+    /// Returns this member or a connected voter whose volume has no space for the state to grow, if there is one.
     pub(crate) fn member_with_full_volume(&self) -> Option<NodeId> {
         if self.store.as_ref()?.is_volume_full() {
             return Some(self.driver.node());
@@ -37,7 +37,8 @@ impl<A: App> RunningMember<A> {
         }
     }
 
-    /// Tries each command of `call` on the latest state, and fails if one would enlarge it. The member `full` has no space for that.
+    /// Fails if any command of `call` would enlarge the latest state. `full` is the member whose volume is full, for
+    /// the error message.
     pub(crate) fn refuse_growth(
         &self,
         call: &EncodedCallCommands,
@@ -64,7 +65,8 @@ fn refusal(full: NodeId) -> Error {
     ))
 }
 
-/// A command that panics is refused too, since it would stop every member.
+/// Returns whether any of `commands` would enlarge the state. Also returns true if the check panics, since applying
+/// that command would stop every member.
 fn any_grows<A: App>(app: &A, commands: &[Vec<u8>], index: LogIndex) -> bool {
     let Some(data) = app.external_data() else { return false };
     let grows = |bytes: &Vec<u8>| decode(bytes).ok().is_none_or(|command| data.grows(app, &command, index));

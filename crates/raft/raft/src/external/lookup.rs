@@ -14,12 +14,12 @@ use crate::snapshot::{Snapshot, encode};
 use crate::storage::files::FileStore;
 use crate::storage::identity::{StoredMemberIdentity, birth};
 
-/// The application's store, through whichever method it forwards.
+/// Returns the application's block store, from `App::external_data` or else from `App::repairer`.
 pub(crate) fn store_of<A: App>(app: &A) -> Option<Arc<dyn ExternalStore>> {
     app.external_data().map(|data| data.store()).or_else(|| Some(app.repairer()?.0))
 }
 
-/// The application's snapshot for `purpose`, if it has one.
+/// Takes a snapshot for `purpose`. Returns `None` if the application has no block store that offers one.
 pub(crate) fn snapshot_for<A: App>(app: &A, purpose: SnapshotPurpose) -> Option<Snapshot> {
     app.external_data()?.snapshot_for(app, purpose)
 }
@@ -31,7 +31,7 @@ pub(crate) struct StoreLimits {
     pub(crate) max_log_bytes: u64,
 }
 
-/// The name by which a store knows the group.
+/// Derives the group's unique name, which block stores use to identify it, from its initial membership.
 pub(crate) fn group_name(genesis: &Membership) -> io::Result<String> {
     Ok(HEXLOWER.encode(&encode(&birth(genesis).chain)?))
 }

@@ -29,7 +29,7 @@ pub struct Peers {
     files: Arc<dyn FileStore>,
     next_token: AtomicU64,
     responses: Arc<PendingResponses>,
-    /// A peer serves one request of this member at a time.
+    /// One lock per peer, held during a request, because a peer serves only one request from this member at a time.
     peer_locks: Mutex<BTreeMap<NodeId, Arc<tokio::sync::Mutex<()>>>>,
 }
 
@@ -40,8 +40,8 @@ pub(crate) struct PendingResponses(Mutex<BTreeMap<NodeId, (u64, ResponseSender)>
 type ResponseSender = mpsc::Sender<Option<Bytes>>;
 
 impl PendingResponses {
-    /// Delivers a peer's response. `body` is `None` while the peer is still sending it. The request is repeated if this
-    /// drops the response.
+    /// Passes a peer's response to the request that awaits it. A `body` of `None` is a notice that the peer is still
+    /// sending. If the queue is full, the response is dropped and the request is repeated.
     pub(crate) fn deliver(&self, from: NodeId, token: u64, body: Option<Bytes>) {
         if let Some((_, sender)) = self.0.lock().get(&from).filter(|(open, _)| *open == token) {
             drop(sender.try_send(body));
@@ -58,7 +58,7 @@ impl PendingResponses {
 }
 
 impl Peers {
-    /// The tokens of the requests follow the random number `token`.
+    /// Creates the handle. Request tokens count up from `token`, which should be random.
     pub(crate) fn new(
         group: Arc<dyn TypeErasedMember>,
         files: Arc<dyn FileStore>,
@@ -74,8 +74,8 @@ impl Peers {
         self.group.others()
     }
 
-    /// Makes the applied state the one from which the next start begins. Returns false if the application has deferred
-    /// the sync.
+    /// Makes the applied state durable, by writing a snapshot or syncing the database. Returns false if the application
+    /// has deferred the sync.
     ///
     /// # Errors
     /// The snapshot or the sync failed.
@@ -89,7 +89,7 @@ impl Peers {
         self.group.announce(is_urgent);
     }
 
-    /// The members that can take a request now.
+    /// Returns the other members that are connected and responsive.
     #[must_use]
     pub fn connected(&self) -> Vec<NodeId> {
         self.group.connected()
@@ -106,7 +106,7 @@ impl Peers {
         self.group.has_recognised_peer()
     }
 
-    /// For simulations: waits for as long as the store's next piece of work should take.
+    /// For simulations: sleeps for the simulated duration of the store's next operation.
     #[doc(hidden)]
     pub async fn simulated_delay(&self) {
         if let Some(delays) = self.files.delays() {
@@ -114,7 +114,8 @@ impl Peers {
         }
     }
 
-    /// The response of `peer`; `None` if it disconnects, or is silent for the request timeout.
+    /// Sends `request` to the store of `peer`, and returns its response. Returns `None` if the peer disconnects, or is
+    /// silent for the request timeout.
     pub async fn ask(&self, peer: NodeId, request: Vec<u8>) -> Option<Bytes> {
         let peer_lock = {
             let mut peer_locks = self.peer_locks.lock();
@@ -144,7 +145,7 @@ impl Peers {
     }
 }
 
-/// A running member without the type of its application.
+/// The operations of a running member that `Peers` needs, without the application's type parameter.
 pub(crate) trait TypeErasedMember: Send + Sync {
     fn transport(&self) -> &dyn Transport;
     fn request_timeout(&self) -> Duration;

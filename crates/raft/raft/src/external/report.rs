@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct BlockHealth {
-    /// The blocks that the member has yet to verify, fetch or flush, or can't store; `None` until it has checked its store after a start.
+    /// The number of blocks that the member has yet to verify, fetch or flush, or can't store; `None` until it has
+    /// checked its store after a start.
     pub missing: Option<u64>,
     /// How many of the missing blocks no member has.
     pub lost: u64,
@@ -29,22 +30,24 @@ impl BlockHealth {
 pub struct StoreReport {
     /// The missing and lost blocks, and whether the store is full.
     pub health: BlockHealth,
-    /// Changes whenever the member gets closer to being complete.
+    /// A value that changes whenever the member gets closer to having all blocks.
     pub progress: u64,
     /// Whether the store is known to be the one that the member had before, or has been accepted in its place.
     pub is_recognised: bool,
-    /// The missing blocks that no member has found, but that aren't lost, because an unrecognised store may hide them.
+    /// The number of missing blocks that no member has found, but that aren't declared lost yet, because a member's
+    /// store is unrecognised and its original store may have them.
     pub unconfirmed_losses: u64,
-    /// The store's last error, while it keeps the member from being complete.
+    /// The store's last error, for as long as that error prevents the member from having all blocks.
     pub error: Option<String>,
-    /// The number of listed blocks. It isn't sent to peers.
+    /// The number of blocks in the replicated block list. This number isn't sent to peers.
     pub blocks: u64,
-    /// The missing blocks that were fetched since the start. This number isn't sent to peers.
+    /// The number of missing blocks that the member has fetched since it started. This number isn't sent to peers.
     pub repaired: u64,
 }
 
 impl StoreReport {
-    /// Builds a peer's report. `condition` is `None` until the peer's message with it has arrived.
+    /// Reassembles a peer's report from its messages. `condition` arrives separately; while it is `None`, the store is
+    /// assumed to be recognised.
     pub(crate) fn of_peer(health: BlockHealth, progress: u64, condition: Option<StoreCondition>) -> Self {
         let usual = StoreCondition { is_recognised: true, unconfirmed_losses: 0, error: None };
         let StoreCondition { is_recognised, unconfirmed_losses, error } = condition.unwrap_or(usual);
@@ -63,20 +66,21 @@ impl StoreReport {
         }
     }
 
-    /// The error in parentheses, for the end of a sentence.
+    /// Formats the store's error as a parenthesised suffix for a message. Empty if there is no error.
     pub(crate) fn error_suffix(&self) -> String {
         self.error.as_ref().map(|error| format!(" ({error})")).unwrap_or_default()
     }
 }
 
-/// The part of a [`StoreReport`] that the completeness rules depend on.
+/// The part of a [`StoreReport`] that membership changes use to check whether a member has all blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct BlockReport {
     pub(crate) health: BlockHealth,
     pub(crate) progress: u64,
 }
 
-/// The rest of a [`StoreReport`]. No safety rule depends on its arrival.
+/// The part of a [`StoreReport`] that peers receive separately from the `BlockReport`. Safety doesn't depend on its
+/// arrival.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct StoreCondition {
     pub(crate) is_recognised: bool,

@@ -22,7 +22,7 @@ pub(crate) struct PeerResponder {
 }
 
 impl PeerResponder {
-    /// A member without a store sends empty responses.
+    /// Creates the responder. Without a `store`, it sends an empty response to every request.
     pub(crate) fn new(store: Option<Arc<dyn ExternalStore>>, transport: Arc<dyn Transport>) -> Self {
         Self { store, transport, wanted: BTreeMap::new() }
     }
@@ -52,7 +52,8 @@ impl PeerResponder {
                     None => Bytes::new(),
                 };
                 let notice = Message::Repairing { token };
-                // The peer keeps waiting as long as it gets notices of the transfer, however slow the link is.
+                // Reply to each repetition of the request with a progress notice, so that the peer keeps waiting
+                // however slow the link is. Cancel the transfer if the peer falls silent or sends a new request.
                 let unwanted = async {
                     while timeout(SILENCE_MAX, wanted.changed()).await.is_ok_and(|changed| changed.is_ok())
                         && wanted.borrow_and_update().0 == token
@@ -65,7 +66,8 @@ impl PeerResponder {
                     () = unwanted => {}
                     _repeated_if_lost = transport.bulk(peer, Bulk { header: notice.encode(), body }) => {}
                 }
-                // The peer's next request may arrive before the transport has confirmed this response.
+                // Loop again if the peer has sent a new request, which may arrive before the transport has confirmed
+                // this response.
                 if wanted.borrow().0 == token {
                     break;
                 }

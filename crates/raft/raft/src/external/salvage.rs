@@ -1,6 +1,7 @@
-//! Shows the application the log entries that an installed snapshot replaces.
+//! Passes the commands in the log entries that an installed snapshot replaces to the block store, so that it can keep
+//! their blocks.
 //!
-//! A snapshot may omit blocks, and this member's log may hold one of the copies that made a put durable.
+//! A snapshot may omit blocks, and this member's log may contain one of the copies that made a put durable.
 
 use std::io;
 
@@ -13,7 +14,8 @@ use crate::external::data::ExternalData;
 use crate::snapshot::decode;
 use crate::storage::identity::GROUP;
 
-/// Passes the commands of the entries from `next` to `last` to the store, as far as the log has them.
+/// Passes the commands in the log entries from `next` to `last` to the block store. Skips entries that are compacted,
+/// missing or damaged.
 pub(crate) fn salvage<A: App>(
     data: &ExternalData<A, A::Command>,
     log: &dyn LogReader,
@@ -29,7 +31,8 @@ pub(crate) fn salvage<A: App>(
                     return Some(entries);
                 }
                 Err(ReadError::Compacted { anchor, .. }) if next <= anchor.index => next = anchor.index.next(),
-                // One entry at a time, because the damaged one may be any of those that were read together.
+                // Retry with a single entry, and skip it only if it is unreadable too: any entry of the failed range
+                // may be the damaged one.
                 Err(ReadError::Damaged { .. }) => {
                     let intact = log.entries(GROUP, next, next, 0).unwrap_or_default();
                     next = next.next();

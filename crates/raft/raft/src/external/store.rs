@@ -14,14 +14,16 @@ use crate::external::peers::Peers;
 use crate::external::report::StoreReport;
 use crate::snapshot::Snapshot;
 
-/// A future that a member awaits.
+/// The boxed future that the methods of `ExternalStore` return.
 pub type StoreFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
-/// A block store, as its member drives it. The methods are listed in the order of a member's lifecycle.
+/// The interface through which a member controls its block store. The methods are listed in the order of a member's
+/// lifecycle.
 ///
 /// Handles of a stopped member keep this value, so it must not keep the store open. Only the methods that say so may block.
 pub trait ExternalStore: Send + Sync + 'static {
-    /// Why a member on an empty storage must not have this store, and what the operator can do. Writes nothing. May block.
+    /// Checks whether a member on an empty storage may use this store. If not, returns the reason, with advice for the
+    /// operator. Writes nothing. May block.
     ///
     /// # Errors
     /// The store failed. The member doesn't start.
@@ -33,16 +35,18 @@ pub trait ExternalStore: Send + Sync + 'static {
     /// The store failed, or belongs to another group. The member doesn't start.
     fn attach(&self, member: StoreAttachment) -> io::Result<()>;
 
-    /// The background task. The member stops if it returns, and drops it before a shutdown.
+    /// Returns the store's background task. If the task ends, the member stops with its error. The member drops the
+    /// task before a shutdown.
     fn run(&self, peers: Arc<Peers>) -> StoreFuture<io::Error>;
 
     /// Responds to a peer's [`Peers::ask`].
     fn respond(&self, request: Vec<u8>) -> StoreFuture<Bytes>;
 
-    /// The condition of the store, from which members decide on puts and on membership changes.
+    /// Returns the store's condition, which members use to decide whether to allow puts and membership changes.
     fn report(&self) -> StoreReport;
 
-    /// Whether the volume with the stored state is nearly full, so that commands must not enlarge it. It is asked for each command.
+    /// Whether the volume with the stored state is nearly full, so that commands must not enlarge it. Called for each
+    /// command.
     fn is_volume_full(&self) -> bool {
         false
     }
@@ -50,10 +54,11 @@ pub trait ExternalStore: Send + Sync + 'static {
     /// Forgets which blocks are lost, and asks the peers for them again. A membership change calls it first.
     fn recheck_lost(&self);
 
-    /// Whether the state can be read. Once it can't, the member discards the results of reads.
+    /// Whether the replicated state is still readable. Once this returns false, the member discards the results of
+    /// reads.
     fn is_readable(&self) -> bool;
 
-    /// A snapshot that may omit blocks; `None` if the store has none for this purpose.
+    /// Takes a snapshot that may omit block data. Returns `None` if the store doesn't offer one for `purpose`.
     fn snapshot_for(&self, purpose: SnapshotPurpose) -> Option<Snapshot>;
 
     /// See [`RaftNode::accept_store`](crate::RaftNode::accept_store). The member saves its state first. May block.
@@ -66,7 +71,7 @@ pub trait ExternalStore: Send + Sync + 'static {
     /// request timeout.
     fn stop(&self);
 
-    /// The last work before a clean shutdown. The member drops it after the request timeout.
+    /// Returns the work to finish before a clean shutdown. The member cancels it after the request timeout.
     fn finish(&self, peers: Arc<Peers>) -> StoreFuture<()>;
 }
 
@@ -83,26 +88,30 @@ pub trait ExternalCommands<C>: ExternalStore {
         Ok(())
     }
 
-    /// Keeps the blocks of a command whose log entry a snapshot of another member has replaced. The snapshot may omit blocks,
-    /// and this log may have one of the copies that made a put durable. The command may be uncommitted. May block.
+    /// Stores the blocks of `command`, whose log entry is being replaced by a snapshot from another member. The
+    /// snapshot may omit blocks, and this log may have one of the copies that made a put durable. The command may be
+    /// uncommitted. May block.
     ///
     /// # Errors
     /// The store failed. The member stops.
     fn salvage(&self, command: &C) -> io::Result<()>;
 
-    /// Follows the last [`salvage`](Self::salvage) after a restore, even if there was none. The log is discarded next, so it
-    /// must make the blocks durable, or report the store as full and keep them for the next saved state. May block.
+    /// Called after the last [`salvage`](Self::salvage) call of a restore, even if nothing was salvaged. The log is
+    /// discarded next, so this method must make the salvaged blocks durable, or report the store as full and keep them
+    /// for the next saved state. May block.
     ///
     /// # Errors
     /// The store failed. The member stops.
     fn finish_salvage(&self) -> io::Result<()>;
 
-    /// A copy of a valid `command` for [`decode`](Self::decode). The member doesn't test-decode such a command.
+    /// Returns a copy of a valid `command`, which [`decode`](Self::decode) can later use instead of decoding it. The
+    /// member then skips its usual check that the encoded command can be decoded.
     fn original(&self, _command: &C) -> Option<OriginalCommand> {
         None
     }
 
-    /// Decodes all commands of an `apply_batch` together. After `None`, they are decoded one by one, which reports any error.
+    /// Decodes all commands for one `apply_batch` call together. If this returns `None`, the member decodes them one by
+    /// one, and reports any error.
     fn decode(&self, _commands: &mut dyn Iterator<Item = EncodedCommand>) -> Option<Vec<C>> {
         None
     }
@@ -112,11 +121,14 @@ pub trait ExternalCommands<C>: ExternalStore {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum SnapshotPurpose {
-    /// For a member that fetches the blocks afterwards. It has only their list.
+    /// To catch up another member. The snapshot has only the block list, and the receiver fetches the blocks
+    /// afterwards.
     CatchUp,
-    /// For a backup. It has all blocks but the lost ones, which it adds to the counter.
+    /// For a full backup. The snapshot has all blocks except the lost ones, whose number the store adds to this
+    /// counter.
     Backup(Arc<AtomicU64>),
-    /// For a backup beside a copy of the store. Each listed block is lost, in the snapshot, or durable in the store.
+    /// For a backup that is used together with a copy of the store. Each listed block must be durable in the store,
+    /// included in the snapshot, or lost.
     BackupWithoutBlocks,
 }
 

@@ -45,16 +45,19 @@ impl<A> Deduplicated<A> {
         &self.app
     }
 
-    /// The number of requests with an id executed so far, for [`Request::since`]. A stale read is enough.
+    /// The number of requests with an id executed so far, for [`Request::since`]. It is fine to get this value through
+    /// `read_stale`.
     pub fn request_mark(&self) -> u64 {
         self.history.next()
     }
 }
 
 impl<A: App<Reply: Serialize + DeserializeOwned>> Deduplicated<A> {
-    /// The first reply to the request, or its refusal; `None` if it should be executed.
+    /// Returns the stored reply to an earlier attempt of this request, or the error that refuses it. Returns `None` if
+    /// the request should be executed.
     fn known_reply(&self, key: &Key) -> Option<Result<A::Reply, RequestError>> {
-        // A reply that was decoded as another variant fails the same way once more.
+        // Return a stored reply only if it survives another encode and decode. One that was misread as a different enum
+        // variant fails that check.
         let reply = |first: &Record| decode(first.reply.as_ref()?).ok().filter(|reply| encode_readable(reply).is_ok());
         Some(self.history.find(key).transpose()?.and_then(|first| reply(first).ok_or(RequestError::ReplyDropped)))
     }
@@ -64,9 +67,11 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> Deduplicated<A> {
         self.history.push(key, encode(reply).ok(), |number| self.unsaved.extend(has_database.then_some(number)));
     }
 
-    /// Applies requests up to the first one whose outcome may depend on those before it.
+    /// Applies new requests as one batch, and stops before the first one whose outcome may depend on an earlier request
+    /// of that batch.
     ///
-    /// A request is taken only when the application asks for it, so that an error names the right log entry.
+    /// Each request is pulled from `requests` only when the application asks for it, so that an error reports the right
+    /// log entry.
     fn apply_new(
         &mut self,
         requests: &mut Peekable<impl Iterator<Item = (LogIndex, Request<A::Command>)>>,
@@ -106,7 +111,8 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> Deduplicated<A> {
             }
             inner.write_to(out)
         });
-        // The wrapper keeps this flag, because a block list on disk has a request table.
+        // Keep the inner snapshot's flag: a block list on disk has a request table, so the request history that is
+        // added here survives a restart.
         snapshot.is_of_block_list = is_of_block_list;
         snapshot
     }
@@ -151,7 +157,8 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> App for Deduplicated<A> {
         self.app.local_snapshot().map(|inner| self.with_history(inner))
     }
 
-    /// Omits the replies, and whether they are still stored: both depend on their encoding, which may differ.
+    /// Covers the request ids and the application's fingerprint. Omits the replies, and whether they are still stored:
+    /// both depend on their encoding, which may differ between members.
     fn fingerprint(&self) -> Snapshot {
         let first = self.history.first;
         let records = self.history.records.clone();
@@ -172,7 +179,8 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> App for Deduplicated<A> {
         self.app.repairer()
     }
 
-    /// Also accepts a snapshot of the unwrapped application.
+    /// Restores the request history and the application. Also accepts a snapshot that the application wrote without
+    /// this wrapper.
     fn restore(&mut self, mut snapshot: SnapshotReader<'_>) -> io::Result<()> {
         let mut start = Vec::new();
         snapshot.by_ref().take(MAGIC.len() as u64).read_to_end(&mut start)?;
@@ -216,7 +224,8 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> App for Deduplicated<A> {
     }
 }
 
-/// The stored position names the keys that the request table must have, so a start detects lost records.
+/// Stores the range of the request table's keys along with the applied position, so that lost records are detected at
+/// the next start.
 impl<A: App> Database for Deduplicated<A> {
     /// Returns the stored position, and also loads the request table.
     fn position(&mut self) -> io::Result<Option<Vec<u8>>> {
@@ -300,7 +309,8 @@ fn is_timed(format: u8) -> io::Result<bool> {
 /// item, so that `compare_replicas` still finds the application's items and ignores their order.
 const MAGIC: &[u8; 16] = b"\x0c\0\0\0\xffblkraft-ids";
 
-/// The format of release 0.7.0, which is written until the first request of protocol 2.
+/// The history format of release 0.7.0, in which records have no age. It is written until the first request of protocol
+/// 2 is applied.
 const UNTIMED: u8 = 1;
-/// The format in which each record is followed by a log index.
+/// The history format in which each record is followed by the log index that determines its age.
 const TIMED: u8 = 2;

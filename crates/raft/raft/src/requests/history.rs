@@ -1,4 +1,4 @@
-//! The remembered requests, and the rules for forgetting them.
+//! The history of executed requests, which detects duplicates, and the rules for evicting its records.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -13,17 +13,18 @@ use crate::snapshot::{decode, encode};
 
 /// The latest executed requests, numbered consecutively in log order.
 ///
-/// The last `MIN` ids are always kept. Under protocol 1, older ones are evicted at once, as in release 0.7.0. From the first request
-/// of protocol 2 on, the history is *timed*: an id also stays until a horizon has passed it, and at `MAX` ids new ones are refused.
+/// The last `MIN` ids are always kept. Under protocol 1, older ones are evicted at once, as in release 0.7.0. From the
+/// first request of protocol 2 on, the history is *timed*: an id also stays until the retention horizon of a later
+/// request reaches its log index, and new ids are refused while there are `MAX` of them.
 ///
 /// Whether a command is executed never depends on the size of a reply, which may differ between two releases of an application.
 #[derive(Default)]
 pub(super) struct RequestHistory<const MIN: usize = RECORDS_MIN, const MAX: usize = RECORDS_MAX> {
-    /// The number of the oldest record.
+    /// The sequence number of the oldest record in `records`.
     pub(super) first: u64,
     pub(super) records: VecDeque<Arc<Record>>,
     numbers: BTreeMap<Box<[u8]>, u64>,
-    /// At least this many of the oldest records have no reply.
+    /// The number of oldest records known to have no stored reply. Evicting replies resumes at this offset.
     without_reply: usize,
     reply_bytes: usize,
 }
@@ -33,7 +34,8 @@ pub(super) struct Record {
     id: Box<[u8]>,
     fingerprint: u64,
     pub(super) reply: Option<Box<[u8]>>,
-    /// The log entry from which the record's age counts; zero unless the history is timed. Format 2 stores it after the record.
+    /// The log index from which the record's age is measured; zero if records don't expire by age. Format 2 stores it
+    /// after the record.
     #[serde(skip)]
     pub(super) index: LogIndex,
 }
@@ -55,12 +57,13 @@ impl<const MIN: usize, const MAX: usize> RequestHistory<MIN, MAX> {
         self.records.get(usize::try_from(number.checked_sub(self.first)?).ok()?).map(Arc::as_ref)
     }
 
-    /// The record of an earlier attempt, or `None` if the command should be executed.
+    /// Returns the record of an earlier attempt of this request, or `None` if the command should be executed.
     pub(super) fn find(&self, key: &Key) -> Result<Option<&Record>, RequestError> {
         if !(1..=ID_BYTES_MAX).contains(&key.id.len()) {
             return Err(RequestError::InvalidId);
         }
-        // A request's number is never below its mark. So its record can't have been evicted while `first <= mark`.
+        // `mark` is the history's next record number from before the client's first attempt. While `first <= mark`, a
+        // record of that attempt can't have been evicted, so a missing record means that the request is new.
         match (self.numbers.get(&key.id).and_then(|number| self.get(*number)), key.mark) {
             (Some(record), _) if record.fingerprint != key.fingerprint => Err(RequestError::Conflict),
             (None, Some(mark)) if self.next() < mark => Err(RequestError::InvalidMark),
@@ -70,7 +73,8 @@ impl<const MIN: usize, const MAX: usize> RequestHistory<MIN, MAX> {
         }
     }
 
-    /// Whether the command should be executed now, and surely also after `pushes` records with other ids.
+    /// Whether the request `key` should be executed, and is certain to stay so after `pushes` more records with other
+    /// ids are added.
     pub(super) fn stays_new(&self, key: &Key, pushes: usize) -> bool {
         let length = self.records.len() + pushes;
         let evictions = length.saturating_sub(MIN).min(pushes * EVICTIONS_MAX) as u64;
@@ -78,12 +82,13 @@ impl<const MIN: usize, const MAX: usize> RequestHistory<MIN, MAX> {
         has_capacity && matches!(self.find(key), Ok(None)) && key.mark.is_none_or(|mark| self.first + evictions <= mark)
     }
 
-    /// Records an executed request, and reports the number of each record that this adds, changes or evicts.
+    /// Records an executed request, and calls `changed` with the number of each record that this adds, changes or
+    /// evicts.
     pub(super) fn push(&mut self, key: Key, reply: Option<Vec<u8>>, mut changed: impl FnMut(u64)) {
         let newest = self.newest_index();
         let stamp = key.stamp.filter(|stamp| stamp.horizon.is_some() || self.is_timed());
         let index = stamp.map_or(newest, |stamp| stamp.index);
-        // Records of protocol 1, or from the log of another group, have no known age. It counts from now.
+        // Records from protocol 1, or from another group's log, have no known age. Measure their age from this entry.
         if stamp.is_some() && (!self.is_timed() || index < newest) {
             self.records.iter_mut().for_each(|record| Arc::make_mut(record).index = index);
             (self.first..self.next()).for_each(&mut changed);
@@ -92,7 +97,8 @@ impl<const MIN: usize, const MAX: usize> RequestHistory<MIN, MAX> {
         let reply = reply.filter(|bytes| bytes.len() <= REPLY_BYTES_MAX).map(Into::into);
         self.append(Record { id: key.id, fingerprint: key.fingerprint, reply, index });
         for _ in 0..EVICTIONS_MAX {
-            // Requests that a wrapper builds itself bring no horizon, so `MAX` must limit them.
+            // Also evict above `MAX` for a request without a stamp. A wrapper application built it, so it has no
+            // retention horizon that would expire old records.
             let is_due = self.is_oldest_past(stamp) || stamp.is_none() && self.records.len() > MAX;
             let may_evict = is_due && self.records.len() > MIN;
             let Some(oldest) = self.records.pop_front_if(|_| may_evict) else { break };
@@ -124,20 +130,23 @@ impl<const MIN: usize, const MAX: usize> RequestHistory<MIN, MAX> {
         self.records.back().map_or(LogIndex::ZERO, |record| record.index)
     }
 
-    /// Whether the oldest record is old enough to be evicted, as all are unless the history is timed.
+    /// Whether the retention horizon in `stamp` has reached the oldest record, so that it may be evicted. Always true
+    /// for records that don't expire by age.
     fn is_oldest_past(&self, stamp: Option<Stamp>) -> bool {
         let horizon = stamp.and_then(|stamp| stamp.horizon).unwrap_or(LogIndex::ZERO);
         self.records.front().is_some_and(|oldest| oldest.index <= horizon)
     }
 
-    /// No horizon would pass the indexes of another group's log, so the request that replaces them is admitted.
+    /// Whether a new request must be refused, because there are `MAX` records and none has expired. False if the
+    /// records have higher log indexes than `stamp`: they come from another group's log and wouldn't expire, so the
+    /// request is admitted, which resets their age.
     fn is_full(&self, stamp: Stamp) -> bool {
         self.records.len() >= MAX && !self.is_oldest_past(Some(stamp)) && stamp.index >= self.newest_index()
     }
 }
 
 impl Record {
-    /// The record in format 2.
+    /// Returns the record paired with its log index, as format 2 stores it.
     pub(super) fn timed(&self) -> (Self, LogIndex) {
         (self.clone(), self.index)
     }
@@ -146,7 +155,7 @@ impl Record {
         Self { index, ..record }
     }
 
-    /// The row of a request table.
+    /// Encodes the record as a value for the database's request table.
     pub(super) fn to_row(&self) -> io::Result<Vec<u8>> {
         if self.index == LogIndex::ZERO { encode(self) } else { encode(&(self, self.index)) }
     }
@@ -155,7 +164,7 @@ impl Record {
         if is_timed { decode(row).map(Self::of_timed) } else { decode(row) }
     }
 
-    /// The id and the command's fingerprint, which all members store alike.
+    /// Returns the request id and the command's fingerprint, the parts of a record that are identical on all members.
     pub(super) fn request(&self) -> (Box<[u8]>, u64) {
         (self.id.clone(), self.fingerprint)
     }

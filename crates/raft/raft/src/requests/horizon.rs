@@ -1,7 +1,7 @@
 //! Finds the log entries that are old enough for their request ids to be forgotten.
 //!
-//! Only a proposer looks at a clock, and only at its own monotonic one. It writes the result into its batches, so all members
-//! forget alike. A restart begins with no old entries, and so only delays the forgetting.
+//! Only the proposing member reads a clock, its own monotonic one. It writes the resulting log index into its batches,
+//! so all members evict the same ids. After a restart it considers no entry old, which only delays eviction.
 
 use core::time::Duration;
 use std::collections::VecDeque;
@@ -9,11 +9,11 @@ use std::collections::VecDeque;
 use blockraft_types::LogIndex;
 use tokio::time::Instant;
 
-/// The highest index that this process had applied at least the retention time ago.
+/// Tracks the highest log index that this process had already applied one retention period ago.
 pub(crate) struct RetentionHorizon {
     index: LogIndex,
     retention: Duration,
-    /// Later indexes, each with a time at which it had been applied.
+    /// Applied indexes above `index` that aren't old enough yet, each with a time by which it had been applied.
     recent: VecDeque<(Instant, LogIndex)>,
 }
 
@@ -27,7 +27,8 @@ impl RetentionHorizon {
         self.index
     }
 
-    /// Notes that the entries up to `applied` have been applied by now.
+    /// Records that the entries up to `applied` are applied by now, and advances the horizon over those that are old
+    /// enough.
     pub(crate) fn advance(&mut self, applied: LogIndex) {
         let now = Instant::now();
         if applied > self.recent.back().map_or(self.index, |(_, index)| *index) {

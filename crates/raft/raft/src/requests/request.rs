@@ -37,7 +37,7 @@ impl<C: Serialize> Request<C> {
     }
 
     fn with_id(mark: Option<u64>, id: &[u8], command: C) -> Self {
-        // `append_entry` reports a command that has no encoding.
+        // Ignore an encoding error here, since `append_entry` reports it.
         let fingerprint = xxh3_64(&encode(&command).unwrap_or_default());
         Self { format: Format, key: Some(Key { id: id.into(), fingerprint, mark, stamp: None }), command }
     }
@@ -69,7 +69,8 @@ pub enum RequestError {
     /// The id is empty or too long.
     #[error("a request id must have 1 to {ID_BYTES_MAX} bytes")]
     InvalidId,
-    /// The group hasn't reached the mark. It may be from another group, or newer than a restored backup.
+    /// The mark passed to `Request::since` is higher than any that this group has issued. It may be from another group,
+    /// or newer than a restored backup.
     #[error("this group hasn't issued the request mark: get a new mark")]
     InvalidMark,
     /// The id belongs to a different command.
@@ -81,7 +82,8 @@ pub enum RequestError {
     /// An earlier attempt took effect, but its reply was evicted, was too large or can't be decoded.
     #[error("the request already took effect, but its reply is no longer available: read the current state")]
     ReplyDropped,
-    /// The group remembers as many ids as it can, and none is old enough to be forgotten. The id isn't among them.
+    /// The request id is new, but the group already remembers the maximum number of ids, and none is old enough to be
+    /// forgotten.
     #[error("the group has too many recent request ids: repeat the request later")]
     Overloaded,
 }
@@ -89,10 +91,11 @@ pub enum RequestError {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Key {
     pub(super) id: Box<[u8]>,
-    /// Computed by the sender, because members could encode a decoded hash map in different orders.
+    /// A hash of the command, which detects an id that is reused for a different one. The sender computes it, because
+    /// members could re-encode a decoded hash map in different orders.
     pub(super) fingerprint: u64,
     pub(super) mark: Option<u64>,
-    /// `None` unless the request was decoded from the log.
+    /// The request's position in the log. `None` unless the request was decoded from a log entry.
     #[serde(skip, default = "Stamp::current")]
     pub(super) stamp: Option<Stamp>,
 }
@@ -118,5 +121,6 @@ impl TryFrom<[u8; 4]> for Format {
 
 pub(super) const ID_BYTES_MAX: usize = 128;
 
-/// A program without `Deduplicated` reads this as enum variant 14,719, and stops. The last byte is the version.
+/// The prefix of every encoded `Request`. An application without `Deduplicated` reads it as enum variant 14,719, and
+/// stops. The last byte is the format version.
 const FORMAT: [u8; 4] = *b"\xffrq\x01";

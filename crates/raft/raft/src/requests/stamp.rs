@@ -1,6 +1,6 @@
 //! A request's stamp: its position in the log, from which all members derive the same age for its id.
 //!
-//! A request takes its stamp while the member decodes it, and then carries it. So the stamp passes through any wrapper of
+//! The stamp is stored in the request while the member decodes it. So the stamp passes through any wrapper of
 //! `Deduplicated`, however that groups its commands, and on whichever thread it applies them.
 
 use core::cell::Cell;
@@ -11,12 +11,13 @@ use blockraft_types::LogIndex;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Stamp {
     pub(crate) index: LogIndex,
-    /// The entries up to this one are older than the retention time. `None` in an entry of protocol 1.
+    /// The request ids recorded up to this log index are older than the retention time. `None` in an entry of protocol
+    /// 1.
     pub(crate) horizon: Option<LogIndex>,
 }
 
 impl Stamp {
-    /// Gives this stamp to the requests that `decode` decodes.
+    /// Runs `decode`, and attaches this stamp to every request that it deserializes.
     pub(crate) fn during<T>(self, decode: impl FnOnce() -> T) -> T {
         CURRENT.set(Some(self));
         let decoded = decode();
@@ -24,7 +25,7 @@ impl Stamp {
         decoded
     }
 
-    /// `None` unless a member is decoding a committed command on this thread.
+    /// Returns the stamp of the committed command that is being decoded on this thread, if any.
     pub(super) fn current() -> Option<Self> {
         CURRENT.get()
     }

@@ -1,6 +1,6 @@
 //! Records the types of the items that a snapshot contains, and compares them with the types that `restore` reads.
 //!
-//! The description is separate from the snapshot, and names it by its checksum: in the file
+//! This type description is kept apart from the snapshot, and refers to it by checksum. It is in the file
 //! `snapshot-types`, in a message to the receiving member, or at the end of a backup.
 
 use std::io::{self, Write};
@@ -17,7 +17,7 @@ use crate::storage::checked_file::{self, CHECKSUM_BYTES};
 use crate::storage::files::{FileStore, RECEIVED, SNAPSHOT, if_found};
 
 impl ItemTypes {
-    /// These items as the description of the file `name`.
+    /// Pairs these item types with the checksum of the snapshot file `name`, which they describe.
     pub(crate) fn of_file(self, files: &dyn FileStore, name: &str) -> io::Result<SnapshotTypes> {
         Ok(SnapshotTypes { checksum: checksum(files, name)?, items: self })
     }
@@ -38,13 +38,14 @@ impl Write for CountingWriter<'_> {
     }
 }
 
-/// Records the description of the next snapshot. A crash may leave the present snapshot, so its description stays too.
+/// Stores the item types of the snapshot that is about to replace the current one. Those of the current snapshot are
+/// kept too, since a crash may leave it in place.
 pub(crate) fn record(files: &dyn FileStore, next: SnapshotTypes) -> io::Result<()> {
     let present = stored(files)?.filter(|present| present.checksum != next.checksum);
     store(files, SNAPSHOT_TYPES, &present.into_iter().chain([next]).collect::<Vec<_>>())
 }
 
-/// The description of the present snapshot.
+/// Returns the stored item types of the current snapshot file, if there are any.
 fn stored(files: &dyn FileStore) -> io::Result<Option<SnapshotTypes>> {
     let Some(checksum) = if_found(checksum(files, SNAPSHOT))? else { return Ok(None) };
     let all: Vec<SnapshotTypes> = load(files, SNAPSHOT_TYPES).unwrap_or_default();
@@ -58,7 +59,8 @@ pub(crate) fn checksum(files: &dyn FileStore, name: &str) -> io::Result<u128> {
 }
 
 impl MemberTypeSchema {
-    /// The same snapshot, and a function that returns its items once it is written.
+    /// Wraps `snapshot` so that writing it records the types of its items. The returned function yields those types
+    /// afterwards.
     pub(crate) fn observe(&self, snapshot: Snapshot) -> (Snapshot, impl FnOnce() -> ItemTypes + use<>) {
         let items = Arc::new(Mutex::new(ItemTypes::default()));
         let result = Arc::clone(&items);
@@ -87,7 +89,8 @@ impl MemberTypeSchema {
 
     /// Runs `restore`, which reads the member's snapshot, and refuses the first item whose type has changed.
     ///
-    /// The types that were read become the description, since a snapshot of an earlier release has none.
+    /// The types that were read are then stored as the snapshot's item types, since an earlier release didn't record
+    /// any.
     pub(crate) fn restoring(&self, files: &dyn FileStore, restore: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
         if self.check == TypeCheckMode::Off {
             return restore();
@@ -108,19 +111,20 @@ impl MemberTypeSchema {
         Ok(())
     }
 
-    /// Keeps the description of a snapshot that a peer is sending.
+    /// Remembers the item types of a snapshot that a peer is sending.
     pub(crate) fn receive(&self, types: SnapshotTypes) {
         self.received.lock().newest = Some(types);
     }
 
-    /// Whether the received snapshot with this checksum has yet to get its description.
+    /// Whether the item types of the received snapshot with this checksum have yet to arrive. If they have arrived,
+    /// sets them aside for `record_received`.
     pub(crate) fn awaits_description(&self, checksum: u128) -> bool {
         let mut received = self.received.lock();
         received.matched = received.newest.take_if(|types| types.checksum == checksum);
         received.matched.is_none() && self.check == TypeCheckMode::On
     }
 
-    /// Records the description of the received snapshot, if its sender gave one.
+    /// Stores the item types of the received snapshot, if its sender provided them.
     pub(crate) fn record_received(&self, files: &dyn FileStore) -> io::Result<()> {
         let checksum = checksum(files, RECEIVED)?;
         let received = self.received.lock().matched.take_if(|types| types.checksum == checksum);

@@ -1,7 +1,9 @@
-//! The command types of the other members, which the file `member-types` keeps for members that are down.
+//! Tracks the command types of the other members. They are stored in the file `member-types`, so that they are known
+//! even while a member is down.
 //!
-//! A member that hasn't reported its type is presumed to run the program that ran on this storage before, or any of
-//! those that the group had when this member joined it. There is no file while all members have this program's type.
+//! A member that hasn't reported its type is presumed to run the build that previously ran on this storage, or any of
+//! those that the group had when this member joined it. There is no file while all members have the same command type
+//! as this one.
 
 use core::sync::atomic::{AtomicBool, Ordering};
 use std::collections::BTreeMap;
@@ -17,9 +19,10 @@ use crate::schema::shape::Shape;
 #[derive(Default)]
 pub(crate) struct MemberTypes {
     table: Mutex<MemberTypesTable>,
-    /// Whether every member can decode all commands of this program. False until the member has a group.
+    /// Whether every member can decode every command of this member's command type. False until this member has a
+    /// group.
     accepts_all: AtomicBool,
-    /// Notified when a member has reported its type.
+    /// Notified when another member has reported its command type.
     pub(crate) told: Notify,
 }
 
@@ -27,25 +30,26 @@ pub(crate) struct MemberTypes {
 struct MemberTypesTable {
     own: Shape,
     record: MemberTypesRecord,
-    /// The process from which each member's type came, since this process has started.
+    /// For each member, the process that has reported its command type since this member started.
     sources: BTreeMap<NodeId, Peer>,
 }
 
 /// The stored format of the file `member-types`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct MemberTypesRecord {
-    /// The types that a member without an entry in `known` may have, instead of this program's.
+    /// The command types, other than this member's own, that a member without an entry in `known` may have.
     presumed: Vec<Shape>,
     known: BTreeMap<NodeId, Shape>,
 }
 
 impl MemberTypes {
-    /// Whether every member decodes all commands of this program.
+    /// Whether every member can decode every command of this member's command type.
     pub(crate) fn accepts_all(&self) -> bool {
         self.accepts_all.load(Ordering::Relaxed)
     }
 
-    /// Continues from the stored record, in which a missing entry stands for the `previous` program.
+    /// Loads the `stored` record after a restart. Members without an entry are presumed to have `previous`, the command
+    /// type of the build that last ran on this storage.
     pub(super) fn resume(&self, stored: Option<MemberTypesRecord>, previous: Option<Shape>) {
         self.table.lock().record = stored.unwrap_or_default();
         self.presume(previous);
@@ -66,12 +70,12 @@ impl MemberTypes {
         self.presume(shape);
     }
 
-    /// Notes the type of a member of the group to join.
+    /// Records the command type of a member of the group that this member is joining.
     pub(super) fn note(&self, member: NodeId, shape: Shape) {
         self.table.lock().record.known.insert(member, shape);
     }
 
-    /// Begins to compare with this program's type.
+    /// Sets this member's own command type, against which the other members' types are compared from now on.
     pub(super) fn start(&self, own: Shape) {
         self.change(|table| table.own = own);
     }
@@ -96,7 +100,8 @@ impl MemberTypes {
         self.table.lock().sources.retain(|member, _| !is_removed(member));
     }
 
-    /// Whether there are presumed types, and none of `members` depends on them.
+    /// Whether the presumed command types are no longer needed: there are some, but the actual type of each of
+    /// `members` is known.
     pub(crate) fn presumes_in_vain(&self, members: &[NodeId]) -> bool {
         let record = &self.table.lock().record;
         !record.presumed.is_empty() && members.iter().all(|member| record.known.contains_key(member))
@@ -106,8 +111,8 @@ impl MemberTypes {
         self.change(|table| table.record.presumed.clear());
     }
 
-    /// The part of `command` that `member` can't decode. For `None`, the part that any member might not decode,
-    /// including a member that this one doesn't know yet.
+    /// Describes the variant or field of `command` that `member` can't decode, if there is one. If `member` is `None`,
+    /// checks against all known and presumed types, which also covers members that this one doesn't know yet.
     pub(crate) fn lacking(&self, member: Option<NodeId>, command: &[u8]) -> Option<String> {
         let MemberTypesTable { own, record, .. } = &*self.table.lock();
         let lacks = |shape: &Shape| shape.lacks(own, command);
@@ -118,7 +123,8 @@ impl MemberTypes {
         }
     }
 
-    /// This program's type, and those that lack some of its commands.
+    /// Returns the other members' command types that can't decode every command of type `own`, followed by `own`
+    /// itself.
     pub(super) fn with_narrower(&self, own: Shape) -> Vec<Shape> {
         let mut shapes = Vec::new();
         for shape in self.table.lock().record.shapes() {

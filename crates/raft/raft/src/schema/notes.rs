@@ -1,6 +1,7 @@
-//! Notes the types of the items that this thread writes to a snapshot, or reads from one.
+//! Records the types of the items that this thread writes to a snapshot, or reads from one.
 //!
-//! Applications nest snapshots through plain `Write` and `Read`, so the notes are kept per thread.
+//! The record is thread-local, because applications nest snapshots through plain `Write` and `Read`, which can't pass
+//! it along.
 
 use core::any::type_name;
 use core::cell::RefCell;
@@ -15,7 +16,8 @@ use crate::schema::types::{StoredType, TypeChange, unless_accepted};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ItemTypes {
     pub(super) types: Vec<StoredType>,
-    /// Whether the snapshot has no other bytes. Otherwise it may contain items that another thread encoded.
+    /// Whether items of these types account for every byte of the snapshot. If not, it may also contain items that
+    /// another thread encoded.
     pub(super) is_complete: bool,
 }
 
@@ -33,14 +35,16 @@ impl ItemTypes {
         candidates.map(|old| compare(old, new)).reduce(Result::or).unwrap_or(Ok(()))
     }
 
-    /// Compares the types that `restore` no longer reads with the new ones among `read`. Only the end of a restore shows these.
+    /// Checks for an item type that was both renamed and changed, which only shows at the end of a restore. `read` has
+    /// the types that `restore` has read.
     ///
-    /// A new type without a match is a change if an old type has none either.
+    /// Fails if a recorded type is neither in `read` nor matched by a newly named type, while a newly named type
+    /// matches none of the types that are gone.
     pub(super) fn admit_replacements(&self, read: &[StoredType]) -> Result<(), TypeChange> {
         let vanished = || self.types.iter().filter(|old| read.iter().all(|new| new.name != old.name));
         let is_replaced = |old: &&StoredType| self.appeared(read).any(|new| compare(old, new).is_ok());
         let Some(old) = vanished().find(|old| !is_replaced(old)) else { return Ok(()) };
-        // A type that `admit` refuses has come this far only as an accepted change.
+        // Skip the types that `admit` refuses: the restore only got this far because the user accepted those changes.
         let mut admitted = self.appeared(read).filter(|new| self.admit(new).is_ok());
         let new = admitted.find(|new| vanished().all(|old| compare(old, new).is_err()));
         new.map_or(Ok(()), |new| compare(old, new))
@@ -65,7 +69,8 @@ fn compare(old: &StoredType, new: &StoredType) -> Result<(), TypeChange> {
 pub(super) struct SeenSnapshotItemTypes {
     pub(super) types: Vec<StoredType>,
     pub(super) item_bytes: usize,
-    /// During a restore: the description of the snapshot, and the ids of the accepted changes.
+    /// Set during a restore: the snapshot's recorded item types, and the ids of the type changes that the user has
+    /// accepted.
     pub(super) expected: Option<(ItemTypes, Vec<String>)>,
     pub(super) refusal: Option<TypeChange>,
 }
@@ -73,7 +78,7 @@ pub(super) struct SeenSnapshotItemTypes {
 thread_local!(static NOTES: RefCell<Option<SeenSnapshotItemTypes>> = const { RefCell::new(None) });
 
 pub(super) fn with_notes<T>(notes: SeenSnapshotItemTypes, work: impl FnOnce() -> T) -> (T, SeenSnapshotItemTypes) {
-    /// Ends this thread's notes when dropped, also after a panic.
+    /// Restores the previous value of `NOTES` when dropped, even after a panic.
     struct SeenItemTypesGuard(Option<SeenSnapshotItemTypes>);
 
     impl Drop for SeenItemTypesGuard {
@@ -86,7 +91,8 @@ pub(super) fn with_notes<T>(notes: SeenSnapshotItemTypes, work: impl FnOnce() ->
     (work(), NOTES.take().unwrap_or_default())
 }
 
-/// Notes that an item of the type `T` is about to be written or read. Fails if it would be misread.
+/// Records that a snapshot item of type `T` is about to be written or read. During a restore, fails if `T` is
+/// incompatible with the recorded item types.
 pub(crate) fn note<T: DeserializeOwned>() -> io::Result<()> {
     let is_new = |notes: &SeenSnapshotItemTypes| notes.types.iter().all(|seen| seen.name != type_name::<T>());
     let new = NOTES.with_borrow(|notes| notes.as_ref().is_some_and(is_new)).then(StoredType::of::<T>);
@@ -100,7 +106,7 @@ pub(crate) fn note<T: DeserializeOwned>() -> io::Result<()> {
     })
 }
 
-/// Notes that `bytes` of the snapshot belong to an item.
+/// Adds `bytes` to the number of snapshot bytes that belong to items of known types.
 pub(crate) fn note_bytes(bytes: usize) {
     NOTES.with_borrow_mut(|notes| {
         if let Some(notes) = notes {
@@ -109,11 +115,11 @@ pub(crate) fn note_bytes(bytes: usize) {
     });
 }
 
-/// The descriptions of snapshots that peers send.
+/// The item types that peers have sent along with their snapshots.
 #[derive(Default)]
 pub(super) struct ReceivedSnapshotTypes {
     pub(super) newest: Option<SnapshotTypes>,
-    /// The description of the snapshot that is about to be installed. A late message of another transfer doesn't
-    /// replace it.
+    /// The item types of the snapshot that is about to be installed. Kept apart from `newest`, so that a late message
+    /// of another transfer can't replace them.
     pub(super) matched: Option<SnapshotTypes>,
 }

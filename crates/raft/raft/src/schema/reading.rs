@@ -1,9 +1,11 @@
-//! Finds out from the shape of another program's command type whether that program can decode a command.
+//! Determines whether another build of the application can decode a command, using only the shape of that build's
+//! command type.
 
 use crate::schema::shape::{Shape, ShapeKind};
 
 impl Shape {
-    /// Whether this type has everything that values of the type `own` may contain, as far as both could be traced.
+    /// Whether this type has every variant and field that a value of type `own` may contain. Parts that couldn't be
+    /// traced are assumed to match.
     pub(super) fn covers(&self, own: &Self) -> bool {
         let covers_parts = || {
             let mut parts = own.parts.iter().enumerate().filter(|(_, part)| !part.is_retired);
@@ -18,12 +20,14 @@ impl Shape {
         }
     }
 
-    /// Names the part of `command`, a value of the type `own`, that this type lacks.
+    /// Describes the variant or field in `command`, an encoded value of type `own`, that this type lacks. Returns
+    /// `None` if none is found.
     pub(super) fn lacks(&self, own: &Self, command: &[u8]) -> Option<String> {
         match read_all(self, command, None) {
             Err(ShapeReadStopReason::NoVariant { rest }) => match read_all(own, command, Some(rest)) {
                 Err(ShapeReadStopReason::Wanted(name)) => Some(format!("the variant `{name}`")),
-                // A hand-written `Deserialize` may read other parts than its shape shows.
+                // Even this member's own shape doesn't fit the command, so nothing can be concluded. A hand-written
+                // `Deserialize` may read other parts than its shape shows.
                 Err(ShapeReadStopReason::NoVariant { .. }) => None,
                 _ => Some("a variant".to_owned()),
             },
@@ -42,14 +46,14 @@ impl Shape {
 }
 
 enum ShapeReadStopReason<'a> {
-    /// The enum that begins `rest` bytes before the end doesn't have the variant.
+    /// The input has an enum variant that the shape lacks. It begins `rest` bytes before the end of the input.
     NoVariant {
         rest: usize,
     },
     BytesLeft,
-    /// The name of the variant that the reader was to find.
+    /// The reader has reached the enum variant at the position `wanted`, which has this name.
     Wanted(&'a str),
-    /// A part isn't traced, or the value doesn't follow the shape.
+    /// The result is inconclusive: part of the shape couldn't be traced, or the input doesn't follow the shape.
     Unclear,
 }
 
@@ -62,7 +66,7 @@ fn read_all<'a>(shape: &'a Shape, bytes: &'a [u8], wanted: Option<usize>) -> Res
 /// Skips over postcard's encoding of a value.
 struct ShapeReader<'a> {
     bytes: &'a [u8],
-    /// Stops at the variant that begins this many bytes before the end.
+    /// If set, reading stops at the enum variant that begins this many bytes before the end of the input.
     wanted: Option<usize>,
 }
 
@@ -105,7 +109,8 @@ impl<'a> ShapeReader<'a> {
                 for _ in 0..count {
                     let rest = self.bytes.len();
                     self.read(element, Some(&scope), depth_left)?;
-                    // The elements take no bytes, so nothing limits their number.
+                    // Stop at a zero-sized element: the remaining ones consume no input either, and `count` may be
+                    // huge.
                     if self.bytes.len() == rest {
                         break;
                     }
@@ -135,7 +140,7 @@ impl<'a> ShapeReader<'a> {
     }
 }
 
-/// Limits the stack for a recursive type.
+/// The maximum nesting depth that is read, so that a recursive type can't overflow the stack.
 const DEPTH_MAX: u16 = 256;
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Decides which types may be given a sample value.
+//! Decides which types the schema tracer may feed a made-up sample value while it runs their `Deserialize`.
 //!
 //! Hand-written code may panic at a value that its type never writes, and a panic hook or `panic = "abort"` then ends the process.
 //! So samples reach only serde's own code, derived code and a few well-known types. Rust identifies these only by their names.
@@ -11,9 +11,10 @@ use serde::de::Visitor;
 /// A type for which the tracer needs a sample value.
 #[derive(Clone, Copy)]
 pub(super) enum SampledType {
-    /// Its `Deserialize` is known to return an error for a value that it rejects.
+    /// A type whose `Deserialize` is known to return an error, rather than panic, for a value that it rejects.
     Known(SampleValue),
-    /// It gets a sample only if its visitor shows that serde wrote the whole implementation.
+    /// Any other type, by name. It gets a sample only if its visitor shows that its entire `Deserialize` is derived or
+    /// is serde's own.
     Other(&'static str),
 }
 
@@ -35,7 +36,7 @@ impl SampledType {
         }
     }
 
-    /// The sample for the visitor `V`, unless hand-written code would see it.
+    /// Returns the sample value for the visitor `V`, or `None` if hand-written code would receive it.
     ///
     /// With `from`, `try_from` or `deserialize_with`, the visitor builds another type, which a function then converts.
     pub(super) fn sample_for<'de, V: Visitor<'de>>(self) -> Option<SampleValue> {
@@ -46,7 +47,8 @@ impl SampledType {
     }
 }
 
-/// Whether the visitor `V` may be given samples of its fields. The crate `time` writes its types as tuples.
+/// Whether the visitor `V` may be given sample values for its fields. The visitors of the `time` crate are allowed too,
+/// because it serializes its types as tuples.
 pub(super) fn takes_samples<V>() -> bool {
     is_from_serde::<V>() || type_name::<V>().starts_with("time::serde::")
 }

@@ -4,16 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-/// A type, a field or a variant. Types with the same encoding, such as a newtype and its content, have the same shape.
+/// The structure of a type, field or variant, as postcard encodes it. Types with the same encoding, such as a newtype
+/// and its content, have the same shape.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(into = "Vec<ShapeNode>", try_from = "Vec<ShapeNode>")]
 pub(crate) struct Shape {
     pub(super) kind: ShapeKind,
     /// The name and the aliases of a field or variant. A tuple field may have the name of its type.
     pub(super) names: Vec<String>,
-    /// Whether this is a variant that only an earlier program had. The log may still contain it.
+    /// Whether this is an enum variant that only an earlier build of the application had. The log may still contain it.
     pub(super) is_retired: bool,
-    /// Where a type contains itself: which enclosing shape repeats here, counted from the parent. The kind is then unknown.
+    /// Set where a type contains itself: the enclosing shape that recurs here, with 0 for the parent, 1 for the
+    /// grandparent and so on. `kind` is then `Unknown`.
     pub(super) ancestor: Option<usize>,
     pub(super) parts: Vec<Self>,
 }
@@ -21,13 +23,14 @@ pub(crate) struct Shape {
 /// The kind of a shape. It is part of a stored format, so only append variants.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum ShapeKind {
-    /// Couldn't be traced, and matches everything.
+    /// A part that couldn't be traced. It is considered compatible with any shape.
     #[default]
     Unknown,
     Bool,
     U8,
     I8,
-    /// All wider integers share an encoding, and a value that is too large fails to decode.
+    /// An unsigned integer of 16 or more bits. These share one encoding, and a value that is too large for the type
+    /// fails to decode.
     Unsigned,
     Signed,
     F32,
@@ -41,10 +44,10 @@ pub(super) enum ShapeKind {
 }
 
 impl Shape {
-    /// Checks that this shape reads values of the shape `old` with their meaning, and keeps the parts that only `old`
-    /// describes.
+    /// Checks that values encoded with the shape `old` keep their meaning when decoded with this shape. Also copies in
+    /// the parts that only `old` describes, such as removed variants.
     ///
-    /// The error describes the first change. `path` locates this shape in its type.
+    /// The error describes the first incompatible change. `path` is the location of this shape within its type.
     pub(super) fn succeed(&mut self, old: &Self, path: &str) -> Result<(), String> {
         match (old.kind, self.kind) {
             (_, ShapeKind::Unknown) if self.ancestor.is_none() => {
@@ -71,7 +74,8 @@ impl Shape {
         }
     }
 
-    /// Whether this has one more field than `other`, and declares by its name that only new values have it.
+    /// Whether this shape has one more field than `other`, and that last field is named `EXTENSION_FIELD`, which
+    /// declares that only new values have it.
     fn extends(&self, other: &Self) -> bool {
         let is_extension = |field: &Self| field.names.iter().any(|name| name == EXTENSION_FIELD);
         self.parts.len() == other.parts.len() + 1 && self.parts.last().is_some_and(is_extension)
@@ -83,7 +87,8 @@ impl Shape {
         pairs.try_for_each(|(position, (new, old))| new.succeed(old, &new.path_in(kind, path, position)))
     }
 
-    /// Variants may be missing at the end, as after a rollback: decoding one of them fails.
+    /// As `succeed`, for two enums. Trailing variants may have been removed, as after a rollback: decoding one of them
+    /// fails rather than misreads it.
     fn succeed_enum(&mut self, old: &Self, path: &str) -> Result<(), String> {
         refuse_moves("variant", &old.positions(), &self.positions(), path)?;
         let is_reused =
@@ -99,7 +104,8 @@ impl Shape {
         Ok(())
     }
 
-    /// The encoding doesn't show how fields are nested, so this compares the innermost fields.
+    /// As `succeed`, for fields that are grouped into structs or tuples differently. The encoding doesn't show the
+    /// nesting, so this compares the flattened fields.
     fn succeed_regrouped(&mut self, old: &Self, path: &str) -> Result<(), String> {
         let mut old = old.clone();
         let mut before = FlatFields::default();
@@ -120,7 +126,8 @@ impl Shape {
         now.values.into_iter().zip(before.values).try_for_each(|((path, new), (_, old))| new.succeed(old, &path))
     }
 
-    /// This shape with each recursion expanded once, so that a comparison sees what type is there.
+    /// Returns this shape with each recursive reference expanded once, so that a comparison sees which type it refers
+    /// to.
     pub(super) fn unfolded(&self) -> Self {
         self.unfold(&mut Vec::new(), &mut { UNFOLDED_PARTS_MAX })
     }
@@ -142,7 +149,7 @@ impl Shape {
         1 + self.parts.iter().map(Self::size).sum::<usize>()
     }
 
-    /// This shape as 0.6.0 describes it: without ancestors and the names of types.
+    /// Returns this shape as release 0.6.0 describes it: without recursive references and type names.
     pub(super) fn plain(&self) -> Self {
         let names = self.names.iter().filter(|name| !is_type(name)).cloned().collect();
         Self { names, ancestor: None, parts: self.parts.iter().map(Self::plain).collect(), ..*self }
@@ -182,7 +189,7 @@ fn is_type(name: &str) -> bool {
     name.contains("::")
 }
 
-/// Where each name occurs.
+/// The positions at which each field or variant name occurs.
 type NamePositions = BTreeMap<String, BTreeSet<usize>>;
 
 fn refuse_moves(noun: &str, old: &NamePositions, new: &NamePositions, path: &str) -> Result<(), String> {
@@ -237,9 +244,10 @@ impl ShapeKind {
     }
 }
 
-/// A shape with the number of its parts, which follow it. A flat list lets the decoder limit the nesting.
+/// One node of a serialized shape: its kind, names, `is_retired` flag and number of parts. The parts follow it in a
+/// flat list, which lets the decoder limit the nesting.
 ///
-/// An ancestor is stored as a last name, such as `^1`. Release 0.6.0 takes that for an alias.
+/// `ancestor` is stored as an extra name at the end, such as `^1`. Release 0.6.0 takes that for an alias.
 type ShapeNode = (ShapeKind, Vec<String>, bool, usize);
 
 impl From<Shape> for Vec<ShapeNode> {
@@ -271,8 +279,9 @@ impl TryFrom<Vec<ShapeNode>> for Shape {
     }
 }
 
-/// The commands of `blockraft-raft-blocks` use it, so that a group can add a state to its blocks.
+/// The name that marks a trailing field which only newer values have. The commands of `blockraft-raft-blocks` use it,
+/// so that an existing group can add application state to its block store.
 const EXTENSION_FIELD: &str = "$extension";
 
-/// Beyond this many parts, recursions aren't expanded.
+/// The maximum number of parts that `Shape::unfolded` adds. Further recursive references aren't expanded.
 const UNFOLDED_PARTS_MAX: usize = 1 << 18;

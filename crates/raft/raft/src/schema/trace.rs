@@ -1,9 +1,9 @@
 //! Finds the shape of a type by running its `Deserialize` implementation, once for each part.
 //!
-//! Each run follows a path to one part, notes what the type asks for there, and fails. So a type that validates its content
-//! never sees a value. Only the fields before the part in a tuple need one. If such a field can't have a
-//! [sample](super::samples), the rest of that tuple is unknown. `serde-reflection` would need a call for each nested enum and
-//! each validating type.
+//! Each run follows a path to one field, variant or element, records which kind of value the type requests there, and
+//! then aborts with an error. So a type that validates its content is never given a value. Only the tuple fields that
+//! precede the traced part need one. If such a field can't have a [sample](super::samples), the rest of that tuple is
+//! unknown. `serde-reflection` would need a call for each nested enum and each validating type.
 
 use core::any::type_name;
 use core::cell::Cell;
@@ -28,7 +28,8 @@ pub(super) fn shape_of<T: DeserializeOwned>() -> Shape {
 struct ShapeTracer {
     deserialize: fn(ProbeDeserializer<'_>),
     path: Vec<PathStep>,
-    /// The visitors along the path. One that repeats belongs to a recursive type, which is described once.
+    /// The type names of the serde visitors along `path`. A repeated name indicates a recursive type, which is
+    /// described only once.
     ancestors: Vec<&'static str>,
     parts_left: usize,
 }
@@ -36,11 +37,11 @@ struct ShapeTracer {
 #[derive(Clone, Copy)]
 enum PathStep {
     Position(usize),
-    /// A field by its name, which needs no samples for the fields before it.
+    /// Enters a struct field by its name, which needs no sample values for the preceding fields.
     Field(&'static str),
-    /// Asks which field or variant has this name.
+    /// Finds out which field or variant this name selects, in order to detect aliases.
     Identify(&'static str),
-    /// Asks for the type at this position of a tuple.
+    /// Finds the Rust type name of the tuple field at this position.
     TypeAt(usize),
 }
 
@@ -109,7 +110,8 @@ impl ShapeTracer {
         Shape { names: names.iter().copied().chain(own_type).map(str::to_owned).collect(), ..shape }
     }
 
-    /// The type of a tuple field serves as its name. A standard type says nothing about the meaning, nor does serde's wrapper.
+    /// Returns the type name of the tuple field at `position`, which serves as the field's name. Returns `None` for
+    /// standard types and serde's `deserialize_with` wrapper, whose names say nothing about the field's meaning.
     fn type_at(&mut self, position: usize) -> Option<&'static str> {
         let TraceResult::Type(name) = self.below(PathStep::TypeAt(position), |tracer| tracer.run())? else {
             return None;
@@ -117,7 +119,8 @@ impl ShapeTracer {
         (!is_standard(name) && !name.contains("::__DeserializeWith")).then_some(name)
     }
 
-    /// Serde lists aliases next to their names, as if they had positions of their own.
+    /// Groups `names` by the field or variant that they select. Serde lists aliases next to the main names, as if each
+    /// were a separate field or variant.
     fn by_position(&mut self, names: &[&'static str]) -> Vec<Vec<&'static str>> {
         let identify = |name: &&'static str| match self.below(PathStep::Identify(name), |tracer| tracer.run()) {
             Some(TraceResult::Identity(identity)) => (*name, Some(identity)),
@@ -131,12 +134,12 @@ impl ShapeTracer {
 
 #[derive(Clone, Copy)]
 struct ProbeDeserializer<'a> {
-    /// The remaining steps; `None` if this part should yield a sample.
+    /// The remaining steps to the part being traced; `None` if this deserializer only has to produce a sample value.
     path: Option<&'a [PathStep]>,
     found: &'a Cell<Option<TraceResult>>,
-    /// The type that should yield a sample.
+    /// The type for which a sample value is being produced.
     sampled: SampledType,
-    /// The variant for samples of enums.
+    /// The index of the variant to choose when a sample value of an enum is needed.
     variant: u32,
     depth: u8,
 }
@@ -147,12 +150,13 @@ impl<'a> ProbeDeserializer<'a> {
         Err(stop())
     }
 
-    /// The probe for a value of the type `T`, within the one that this probe is for.
+    /// Returns the probe for a nested value of type `T`. When a sample is being produced, `T` becomes the sampled type.
     fn for_value<T>(self) -> Self {
         if self.path.is_none() { Self { sampled: SampledType::of::<T>(), ..self } } else { self }
     }
 
-    /// Reports `found` at the end of the path. Otherwise returns the sample for the visitor `V`.
+    /// Handles a value without parts. At the end of the path, reports `found`; when producing a sample, returns the
+    /// sample value for the visitor `V`.
     fn leaf<'de, V: Visitor<'de>>(self, found: TraceResult) -> Result<SampleValue, Error> {
         match self.path {
             None => self.sampled.sample_for::<V>().ok_or_else(stop),
@@ -161,7 +165,8 @@ impl<'a> ProbeDeserializer<'a> {
         }
     }
 
-    /// Reports `found` at the end of the path. Otherwise returns the next step, if any, and the probe for that part.
+    /// Handles a value with parts. At the end of the path, reports `found`; otherwise returns the next step, if any,
+    /// and the probe for the parts.
     fn enter<'de, V: Visitor<'de>>(self, found: TraceResult) -> Result<(Option<PathStep>, Self), Error> {
         match self.path {
             Some([step, rest @ ..]) => Ok((Some(*step), self.deeper(Some(rest))?)),
@@ -173,7 +178,8 @@ impl<'a> ProbeDeserializer<'a> {
         if self.depth < DEPTH_MAX { Ok(Self { path, depth: self.depth + 1, ..self }) } else { Err(stop()) }
     }
 
-    /// Derived code turns a name into a small enum, whose discriminant is the same for all aliases.
+    /// Reports a hash that identifies the field or variant that `name` selects. Derived code parses a name into a small
+    /// enum, whose discriminant is the same for all aliases.
     fn identify<'de, S: DeserializeSeed<'de>, T>(self, seed: S, name: &'static str) -> Result<T, Error> {
         let identifier = seed.deserialize(BorrowedStrDeserializer::<Error>::new(name))?;
         let mut hasher = Xxh3::new();
@@ -243,7 +249,8 @@ impl<'de> Deserializer<'de> for ProbeDeserializer<'_> {
 
     fn deserialize_newtype_struct<V: Visitor<'de>>(self, _: &'static str, visitor: V) -> Result<V::Value, Error> {
         match (self.path, self.sampled) {
-            // Only as a tuple does a derived newtype show whether its field has `deserialize_with`.
+            // Produce the sample as a one-element tuple: only then does a derived newtype reveal whether its field uses
+            // `deserialize_with`.
             (None, SampledType::Other(_)) => self.deserialize_tuple(1, visitor),
             _ => visitor.visit_newtype_struct(self.deeper(self.path)?),
         }
@@ -263,7 +270,7 @@ impl<'de> Deserializer<'de> for ProbeDeserializer<'_> {
         visitor.visit_seq(ProbePartsAccess::new::<V>(step, probe, step.map_or(0, |_| 1)))
     }
 
-    /// A map is a list of pairs.
+    /// Traces a map as a list of key-value pairs.
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         let (_, pair) = self.enter::<V>(TraceResult::Unnamed(ShapeKind::List, type_name::<V>(), 1))?;
         let (step, probe) = pair.enter::<V>(TraceResult::Unnamed(ShapeKind::Fields, type_name::<(V,)>(), 2))?;
@@ -310,13 +317,14 @@ impl<'de> Deserializer<'de> for ProbeDeserializer<'_> {
     }
 }
 
-/// Gives `probe` to the part that `step` names, and samples to the parts before it.
+/// Serves the parts of a compound value to its visitor: `probe` for the part that `step` selects, and sample values for
+/// the parts before it.
 struct ProbePartsAccess<'a> {
     step: Option<PathStep>,
     probe: ProbeDeserializer<'a>,
     count: usize,
     taken: usize,
-    /// Whether the visitor of these parts may see samples.
+    /// Whether it is safe to give sample values to this compound value's visitor.
     takes_samples: bool,
 }
 
@@ -325,7 +333,7 @@ impl<'a> ProbePartsAccess<'a> {
         Self { step, probe, count, taken: 0, takes_samples: step.is_none() || takes_samples::<V>() }
     }
 
-    /// Follows the path into a part. It always fails, so that no enclosing type gets a value.
+    /// Traces the part that `step` selects. Always returns an error, so that no enclosing type receives a value.
     fn follow<'de, S: DeserializeSeed<'de>, T>(&self, seed: S) -> Result<T, Error> {
         if let Some(PathStep::TypeAt(_)) = self.step {
             return self.probe.report(TraceResult::Type(type_name::<S::Value>()));
@@ -371,7 +379,7 @@ impl<'de> MapAccess<'de> for ProbePartsAccess<'_> {
         self.follow(seed)
     }
 
-    /// Reaches the value of a map without a sample of its key.
+    /// Overridden so that a map's value type can be traced without producing a sample key first.
     fn next_entry_seed<K: DeserializeSeed<'de>, S: DeserializeSeed<'de>>(
         &mut self,
         key: K,
@@ -427,9 +435,11 @@ fn stop() -> Error {
     Error::custom("")
 }
 
-/// A variant may contain a type that gets no sample, so the first, the second and the last one are tried.
+/// The enum variants that are tried, in order, when a sample value is needed: the first, the second and the last. Any
+/// one of them may contain a type that has no sample.
 const SAMPLE_VARIANTS: [u32; 3] = [0, 1, u32::MAX];
 
-/// Parts beyond these limits are unknown.
+/// The maximum number of parts traced per type. Parts beyond this limit, or nested deeper than `DEPTH_MAX`, are
+/// recorded as unknown.
 const PARTS_MAX: usize = 8_192;
 const DEPTH_MAX: u8 = 32;

@@ -1,4 +1,4 @@
-//! The description of a stored type, and the incompatible changes that it detects.
+//! Describes the types whose values are stored, and detects incompatible changes to them.
 
 use core::any::type_name;
 use std::collections::BTreeSet;
@@ -34,13 +34,14 @@ impl StoredType {
         Self { name: name.to_owned(), shape }
     }
 
-    /// The parts of `T` that the check can't reach, and would log.
+    /// Returns the paths of the parts of `T` that the type check can't reach, which a member would log as
+    /// `type_partly_unchecked`.
     #[must_use]
     pub fn unchecked_parts<T: DeserializeOwned>() -> Vec<String> {
         shape_of::<T>().unknown_parts("")
     }
 
-    /// A description that matches every type.
+    /// Creates a description without tracing `T`. It is compatible with every type.
     pub(super) fn untraced<T>() -> Self {
         Self { name: type_name::<T>().to_owned(), shape: Shape::default() }
     }
@@ -49,7 +50,8 @@ impl StoredType {
         self.shape.kind == ShapeKind::Unknown
     }
 
-    /// Checks that this type reads values of the type `old`, and keeps the parts that only `old` describes.
+    /// Checks that this type can read values of the type `old`, and copies in the parts that only `old` describes.
+    /// `role` says what the type is used for, such as "command".
     pub(crate) fn succeed(&mut self, old: &Self, role: &str) -> Result<(), TypeChange> {
         let compare = |old: &Shape, new: &Shape| {
             let mut merged = new.clone();
@@ -61,7 +63,8 @@ impl StoredType {
                 }
             })
         };
-        // Compare the plain shapes first, so that a change keeps the id that release 0.6.0 gave it.
+        // Compare the shapes as release 0.6.0 describes them first, so that a change keeps the id for
+        // `accept_type_change` that this release gave it.
         compare(&old.shape.plain(), &self.shape.plain())?;
         compare(&old.shape.unfolded(), &self.shape.unfolded())?;
         self.shape = compare(&old.shape, &self.shape)?;
@@ -69,7 +72,7 @@ impl StoredType {
     }
 }
 
-/// An edit that changes the meaning of encoded values.
+/// An edit to a type that changes the meaning of its encoded values.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error(
     "{text}. Existing data would be misread: undo the edit, and add new variants only at the end. If no existing data is \
@@ -77,11 +80,13 @@ impl StoredType {
 )]
 pub(crate) struct TypeChange {
     pub(super) text: String,
-    /// Depends on the whole type before and after the edit, so it accepts no other edit.
+    /// The id to pass to `Builder::accept_type_change`. It is a hash of the entire type before and after the edit, so
+    /// it accepts no other edit.
     id: String,
 }
 
-/// The types of a program that are known at its start.
+/// The application's command type and stored reply type. Unlike the types of snapshot items, these are known at
+/// startup.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ProgramTypes {
     pub(super) command: StoredType,

@@ -16,13 +16,14 @@ pub(crate) fn have_same_variants<T: Serialize>(sent: &T, decoded: &T) -> bool {
     if sent.serialize(&mut expected).is_err() || expected.count == 0 {
         return true;
     }
-    // Stops at the last variant, since `Serialize` may do costly work for a decoded value, such as verifying a block.
+    // Stop serializing `decoded` after the expected number of variants, since its `Serialize` may do costly work, such
+    // as verifying a block.
     let mut found = VariantHasher { count: 0, sum: 0, count_max: expected.count };
     let _stopped = decoded.serialize(&mut found);
     (found.count, found.sum) == (expected.count, expected.sum)
 }
 
-/// A digest of the first two variants in `value`, which tells the kinds of commands apart, also in a nested enum.
+/// Hashes the first two enum variants in `value`. This distinguishes the kinds of commands, even in a nested enum.
 pub(crate) fn kind_of<T: Serialize>(value: &T) -> u64 {
     let first = |count_max| {
         let mut variants = VariantHasher { count: 0, sum: 0, count_max };
@@ -32,14 +33,14 @@ pub(crate) fn kind_of<T: Serialize>(value: &T) -> u64 {
     first(1).rotate_left(1) ^ first(2)
 }
 
-/// A serializer that writes nothing, and digests the variant indexes regardless of their order.
+/// A serializer that writes nothing, and computes an order-independent hash of the enum variant indexes that it sees.
 struct VariantHasher {
     count: u64,
     sum: u64,
     count_max: u64,
 }
 
-/// Ends the serialization, without an allocation.
+/// The error that ends the serialization early. It needs no allocation.
 #[derive(Debug, thiserror::Error)]
 #[error("stopped")]
 struct StopSerializingSignal;
@@ -109,7 +110,7 @@ impl Serializer for &mut VariantHasher {
         Ok(())
     }
 
-    /// Skips a `Vec<u8>` at once, also in an unoptimised build.
+    /// Overridden to skip a `Vec<u8>` without visiting each byte, which would be slow in an unoptimised build.
     fn collect_seq<I: IntoIterator<Item: Serialize>>(self, items: I) -> Result<(), StopSerializingSignal> {
         if type_name::<I::Item>() == type_name::<&u8>() {
             return Ok(());

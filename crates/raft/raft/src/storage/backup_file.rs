@@ -42,7 +42,7 @@ impl FileStore for BackupFile {
             }
             let start = offset - offset % CHUNK_BYTES;
             let chunk = chunks.read(start, CHUNK_BYTES.min(self.length - start))?;
-            // Writing to a slice advances it.
+            // `write` also advances `buffer` past the bytes that it has filled.
             offset += buffer.write(chunk.get((offset - start) as usize..).ok_or(io::ErrorKind::UnexpectedEof)?)? as u64;
         }
         Ok(())
@@ -71,7 +71,7 @@ impl fmt::Display for BackupFile {
 #[error("the backup file changed while it was read")]
 pub(crate) struct FileChangedError;
 
-/// Chunks are identified by their offset.
+/// Reads a file in chunks, identified by their offset, and detects a chunk that has changed since its first read.
 struct FileChunks {
     file: File,
     /// The checksum of each chunk, from its first read.
@@ -100,5 +100,6 @@ impl FileChunks {
     }
 }
 
-/// The chunk size. With it, the checksums of a terabyte take about 12 MiB.
+/// The size of the chunks in which a backup is read and checksummed. At this size, the checksums of a terabyte take
+/// about 12 MiB.
 const CHUNK_BYTES: u64 = 4 << 20;

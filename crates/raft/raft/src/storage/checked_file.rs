@@ -20,7 +20,8 @@ pub(crate) fn write(
     write_with(files, name, header, body, |_| Ok(()))
 }
 
-/// As [`write`](fn@write). `prepare` gets the temporary name of the complete file, before it replaces the old one.
+/// As [`write`](fn@write), but calls `prepare` with the temporary name of the finished file before that file replaces
+/// the old one.
 pub(crate) fn write_with(
     files: &dyn FileStore,
     name: &str,
@@ -37,7 +38,7 @@ pub(crate) fn write_with(
     files.length(name)
 }
 
-/// Passes the bytes of a file to `append`, in large pieces.
+/// Encodes a complete file, including its checksum, and passes the bytes to `append` in large chunks.
 pub(crate) fn encode(
     append: AppendFn<'_>,
     format: u8,
@@ -53,7 +54,7 @@ pub(crate) fn encode(
 
 pub(crate) type AppendFn<'a> = &'a dyn Fn(&[u8]) -> io::Result<()>;
 
-/// Reads the whole file, and compares its checksum.
+/// Reads the entire file, and fails if its content doesn't match the checksum at its end.
 pub(crate) fn verify(files: &dyn FileStore, name: &str) -> io::Result<()> {
     let mut source = ChecksumReader::open(files, name)?;
     let mut hash = Xxh3::new();
@@ -66,12 +67,13 @@ pub(crate) fn verify(files: &dyn FileStore, name: &str) -> io::Result<()> {
     if stored == hash.digest128().to_le_bytes() { Ok(()) } else { Err(damaged(name)) }
 }
 
-/// The header and the body of a [verified](verify) file.
+/// Opens a file that has been [verified](verify), and returns its header and a reader for its body.
 pub(crate) fn open<'a, H: DeserializeOwned>(files: &'a dyn FileStore, name: &'a str) -> io::Result<(H, impl BufRead)> {
     open_up_to(FIRST_FORMAT, files, name).map(|(_, header, body)| (header, body))
 }
 
-/// As [`open`], for a file of any format up to `newest`. Also returns the format. The limit of the body is its length.
+/// As [`open`], for a file of any format up to `newest`. Also returns the format. The returned reader's `limit` is the
+/// length of the body.
 pub(crate) fn open_up_to<'a, H: DeserializeOwned>(
     newest: u8,
     files: &'a dyn FileStore,
@@ -89,12 +91,13 @@ pub(crate) fn open_up_to<'a, H: DeserializeOwned>(
     Ok((format, SnapshotReader::new(&mut source).own_item()?, source))
 }
 
-/// The first bytes of a file of this format.
+/// Returns the bytes with which a file of this `format` begins: `MAGIC` and the format byte.
 pub(crate) fn start(format: u8) -> Vec<u8> {
     [&MAGIC[..], &[format]].concat()
 }
 
-/// The error of a start that can't read the member's own files. A restart doesn't repair a damaged file.
+/// Converts an error from reading the member's own files at startup. A damaged file becomes `DataLost`, since a restart
+/// wouldn't repair it.
 pub(crate) fn unreadable(files: &dyn FileStore, error: io::Error) -> Error {
     error.downcast::<DamagedFileError>().map_or_else(failed(format!("loading {files}")), |damaged| lost(files, damaged))
 }
@@ -124,7 +127,7 @@ impl Write for ChecksumWriter<'_> {
     }
 }
 
-/// The bytes before the checksum.
+/// Reads a file's content up to its trailing checksum.
 struct ChecksumReader<'a> {
     files: &'a dyn FileStore,
     name: &'a str,

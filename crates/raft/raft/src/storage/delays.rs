@@ -1,4 +1,4 @@
-//! Makes the application of a member in memory take time, for simulations.
+//! For simulations: adds artificial delays to the application's work in an in-memory member.
 
 use core::fmt;
 use core::pin::Pin;
@@ -11,11 +11,11 @@ use blockraft_types::{Entry, NodeId, SessionSequenceNumber};
 
 use crate::batch;
 
-/// A piece of work that a member on disk does on a thread.
+/// An operation that a simulation can delay. A member on disk runs it on a separate thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum StorageWorkKind {
-    /// Applying entries with this many commands, perhaps behind a long read.
+    /// Applying entries with this many commands, including any wait for a long read.
     Apply(usize),
     /// Freezing the state or syncing the database, before a compaction.
     Flush,
@@ -27,7 +27,7 @@ pub enum StorageWorkKind {
     Store,
 }
 
-/// Returns a future that is awaited before each piece of work.
+/// A simulation's delay function. The member awaits the returned future before each operation.
 #[derive(Clone)]
 pub(crate) struct DelayFn(pub(crate) Arc<dyn Fn(StorageWorkKind) -> DelayFuture + Send + Sync>);
 
@@ -42,12 +42,12 @@ impl DelayFn {
 /// Converts each job of the state machine into the amount of work to simulate.
 #[derive(Default)]
 pub(crate) struct SimulatedWorkCounter {
-    /// The newest batch of each member. A repeated batch isn't executed, and takes no time.
+    /// The highest batch sequence number seen from each member. A duplicate batch isn't executed, and so takes no time.
     newest: BTreeMap<NodeId, SessionSequenceNumber>,
 }
 
 impl SimulatedWorkCounter {
-    /// An entry that isn't in memory counts as one command.
+    /// Returns the work to simulate for `job`. An entry that isn't in memory is counted as one command.
     pub(crate) fn work_of(&mut self, job: ApplyJob<'_>) -> StorageWorkKind {
         match job {
             ApplyJob::Apply(ApplyRange { entries: Some(entries), .. }) => {

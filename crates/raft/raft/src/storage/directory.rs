@@ -15,7 +15,7 @@ pub(crate) struct StorageDirectory {
     path: PathBuf,
     _lock: File,
     _data: DataPathGuard,
-    /// Dropped after the lock.
+    /// Declared last, so that dropping it signals that the directory's lock has been released.
     _in_use: oneshot::Sender<()>,
 }
 
@@ -33,7 +33,8 @@ impl StorageDirectory {
         })?;
         remove_temporary_files(&path)?;
         volume::release_reserve_if_full(&path.join(RESERVE));
-        // A killed process may have left a rename or a removal that a power cut would still undo.
+        // Sync the directory: a killed process may have left an unsynced rename or removal, which a power failure could
+        // still undo.
         sync_directory(&path)?;
         Ok(Self { _data: DataPathGuard::mark(&path)?, path, _lock: lock, _in_use: in_use })
     }
@@ -77,9 +78,10 @@ impl FileStore for StorageDirectory {
     }
 }
 
-/// The directory of a member or of a store that contains `path`, or the table at `path`.
+/// Returns the member directory or store directory that contains `path`, or the database table at `path`, if there is
+/// one.
 ///
-/// It finds all that this process has open, and the directories of other members, also of stopped ones.
+/// It detects everything that this process has open, and the directories of other members, even stopped ones.
 pub(crate) fn data_containing(path: &Path) -> io::Result<Option<PathBuf>> {
     if let Some(data) = DataPathGuard::containing(path)? {
         return Ok(Some(data));
@@ -93,10 +95,10 @@ pub(crate) fn data_containing(path: &Path) -> io::Result<Option<PathBuf>> {
 
 const LOCK: &str = "lock";
 
-/// The file that reserves disk space, which a start on a full volume frees.
+/// The file that reserves disk space. A member that starts on a full volume deletes it to free that space.
 const RESERVE: &str = "reserve";
 
-/// A stop may interrupt a transfer, whose file can be as large as the state.
+/// Removes the temporary files. A stop may interrupt a snapshot transfer, whose file can be as large as the state.
 impl Drop for StorageDirectory {
     fn drop(&mut self) {
         let _repeated_at_the_next_start = remove_temporary_files(&self.path);
@@ -119,18 +121,20 @@ impl fmt::Display for StorageDirectory {
     }
 }
 
-/// Writes and syncs `bytes`. A large write leaves some free space, because a failed write to the log stops the member.
+/// Writes and syncs `bytes`. A large write fails rather than use up the volume's last free space, because a failed
+/// write to the log would stop the member.
 pub(crate) fn append_synced(mut file: &File, path: &Path, bytes: &[u8]) -> io::Result<()> {
     if let Ok(volume) = VolumeSpace::at(path) {
         check_reserve(file.metadata()?.len(), bytes.len() as u64, volume.free_bytes, volume.bytes)?;
     }
     file.write_all(bytes)?;
-    // A single sync at the end of a large snapshot would hold up the syncs of the log.
+    // Sync after each write, because a single sync at the end of a large snapshot would delay the log's syncs.
     file.sync_data()
 }
 
-/// The reserve grows with the file, since a small snapshot is done quickly, and lets a nearly full disk compact its log.
-/// File systems that don't know their size report zero, and have no reserve.
+/// Fails if appending `bytes` to a file of `written` bytes would leave too little free space for the log. The required
+/// reserve grows with the file, since a small snapshot finishes quickly and lets a nearly full disk compact its log. A
+/// file system that reports a `size` of zero has no reserve.
 fn check_reserve(written: u64, bytes: u64, available: u64, size: u64) -> io::Result<()> {
     const LARGE_BYTES_MIN: u64 = 64 << 10;
     const RESERVE_BYTES_MAX: u64 = 64 << 20;

@@ -6,9 +6,10 @@ use std::sync::Arc;
 
 use crate::storage::delays::DelayFn;
 
-/// Named files. Every change is durable on return. A missing file is [`io::ErrorKind::NotFound`].
+/// A flat set of named files. Every change is durable when its call returns. A missing file yields
+/// [`io::ErrorKind::NotFound`].
 pub(crate) trait FileStore: Display + Send + Sync {
-    /// Whether calls wait for a disk.
+    /// Whether calls block on disk I/O, and so must not run on an async task.
     fn blocks(&self) -> bool;
 
     fn length(&self, name: &str) -> io::Result<u64>;
@@ -16,15 +17,16 @@ pub(crate) trait FileStore: Display + Send + Sync {
     /// Fills `buffer` from `offset` on.
     fn read_at(&self, name: &str, offset: u64, buffer: &mut [u8]) -> io::Result<()>;
 
-    /// Creates the file if necessary. Its name is durable only after a `rename`.
+    /// Appends `bytes` to the file, creating it if necessary. A new file's directory entry is durable only after a
+    /// `rename`.
     fn append(&self, name: &str, bytes: &[u8]) -> io::Result<()>;
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;
 
-    /// Succeeds also for a missing file.
+    /// Removes the file. Also succeeds if it doesn't exist.
     fn remove(&self, name: &str) -> io::Result<()>;
 
-    /// The bytes that the log could take on its volume, if that is known.
+    /// Returns the bytes available to the log, if known: the volume's free space plus what the log already occupies.
     fn log_space(&self) -> Option<u64> {
         None
     }
@@ -70,27 +72,29 @@ pub(crate) fn if_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     }
 }
 
-/// The name of a file that the next start removes.
+/// Returns the name for a temporary file. The member removes such files when it next starts.
 pub(crate) fn temporary(purpose: impl Display) -> String {
     format!("{purpose}{TEMPORARY}")
 }
 
 pub(crate) const TEMPORARY: &str = ".raft-tmp";
 
-/// The newest snapshot. With a database, the file exists only during an installation.
+/// The file with the newest snapshot. With a database, it exists only while a snapshot is being installed.
 pub(crate) const SNAPSHOT: &str = "snapshot";
 
-/// The local snapshot of a block store, until the one that replaces it is installed. It may contain blocks that the
-/// store hasn't stored, so a start restores it first.
+/// The file that keeps a block store's previous local snapshot while its replacement is being installed. It may contain
+/// blocks that the store hasn't stored yet, so a restart restores it first.
 pub(crate) const REPLACED: &str = "snapshot-replaced";
 
-/// A backup or a snapshot of another member, before its installation.
+/// The file that holds a backup, or a snapshot from another member, until it is installed.
 pub(crate) const RECEIVED: &str = "received.raft-tmp";
 
-/// The first snapshot of a group that starts from a backup. It becomes [`SNAPSHOT`] once the group is recorded.
+/// The file with the first snapshot of a group that is restored from a backup. It is renamed to [`SNAPSHOT`] once the
+/// identity file records the group.
 pub(crate) const RESTORING: &str = "restoring";
 
-/// An empty file, which records that this member bootstrapped its group from a backup. Without a group, it has only tried to.
+/// An empty file, which records that this member bootstrapped its group from a backup. If the member has no group, the
+/// restore didn't finish.
 pub(crate) const FROM_BACKUP: &str = "from-backup";
 
 /// The file that keeps this member fenced across restarts.
@@ -99,11 +103,11 @@ pub(crate) const FENCED: &str = blockraft_peers::fence_file::NAME;
 /// The file that records lifted fences, so that they aren't raised again.
 pub(crate) const UNDONE: &str = blockraft_peers::lifted_fence_file::NAME;
 
-/// The high-water marks of the peers.
+/// The file with the peers' high-water marks, which are used to detect a peer whose disk was rolled back.
 pub(crate) const HIGH_WATER_FILE: &str = "witness";
 
-/// The file that records a peer's report that this member was rolled back or wiped. That peer may be down at the next
-/// start.
+/// The file that records a peer's report that this member was rolled back or wiped. It keeps the member from starting
+/// again, even while that peer is down.
 pub(crate) const ROLLED_BACK: &str = "rolled-back";
 
 const SMALL_BYTES_MAX: u64 = 64 << 10;

@@ -18,12 +18,13 @@ use crate::storage::files::{FileStore, ROLLED_BACK, SNAPSHOT, if_found, temporar
 pub(crate) struct StoredMemberIdentity {
     pub(crate) node: NodeId,
     pub(crate) incarnation: Incarnation,
-    /// The first configuration of the group; `None` until a configuration names this incarnation.
+    /// The group's initial configuration; `None` until this member has bootstrapped or joined a group.
     pub(crate) genesis: Option<Membership>,
 }
 
 impl StoredMemberIdentity {
-    /// Reads the identity, or stores `new` in an empty storage. Refuses a storage that has lost a part.
+    /// Reads the identity, or stores `new` in an empty storage. Fails if part of the storage, such as the log or the
+    /// identity, has been lost.
     pub(crate) fn open(files: &dyn FileStore, log: &dyn LogStore, new: Self) -> Result<Self, Error> {
         let unreadable = |error| checked_file::unreadable(files, error);
         let lost = |what: &str| lost(files, what);
@@ -50,7 +51,8 @@ impl StoredMemberIdentity {
         }
     }
 
-    /// Creates the log of the group, and only then records the group: a recorded group without a log means a loss.
+    /// Creates the group's log, and only then records the group in the identity file. So a recorded group without a log
+    /// means that data was lost.
     pub(crate) fn join(
         &mut self,
         genesis: Membership,
@@ -67,7 +69,7 @@ impl StoredMemberIdentity {
         self.store(protocol, files)
     }
 
-    /// The identity, and the protocol version of its group.
+    /// Reads the identity file, and returns the identity with its group's protocol version.
     pub(crate) fn load(files: &dyn FileStore) -> io::Result<(Self, u32)> {
         checked_file::verify(files, NAME)?;
         checked_file::open_up_to(PROTOCOL, files, NAME).map(|(format, identity, _)| (identity, format.into()))
@@ -75,8 +77,8 @@ impl StoredMemberIdentity {
 
     /// Records that the group has reached `protocol`.
     pub(crate) fn raise_protocol(files: &dyn FileStore, protocol: u32) -> io::Result<()> {
-        // The state machine and the status messages may raise the protocol at the same time, and the writes would share
-        // a temporary file.
+        // Serialize the writes, which share a temporary file: the state machine and the handling of status messages may
+        // raise the protocol version concurrently.
         static RAISING: Mutex<()> = Mutex::new(());
         if Self::load(files)?.1 >= protocol {
             return Ok(());
@@ -95,8 +97,8 @@ impl StoredMemberIdentity {
     }
 }
 
-/// The anchor at the start of the log. The random incarnations of the initial members distinguish groups, so no cluster
-/// id is needed.
+/// Returns the position and chain digest that precede the group's first log entry. The random incarnations of the
+/// initial members make the digest unique to the group, so no cluster id is needed.
 pub(crate) fn birth(genesis: &Membership) -> Anchor {
     Anchor { position: Position::ZERO, chain: ChainDigest::genesis(ClusterId::from_bytes([0; 16]), GROUP, genesis) }
 }

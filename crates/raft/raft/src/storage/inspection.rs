@@ -7,8 +7,8 @@ use std::path::Path;
 use crate::storage::backup_file::BackupFile;
 use crate::storage::identity::StoredMemberIdentity;
 
-/// Whether a member was started in `directory`, and has never had a group. False if that can't be read. This call
-/// blocks.
+/// Whether a member was started in `directory`, but has never belonged to a group. Returns false if its identity file
+/// can't be read. This call blocks.
 #[must_use]
 pub fn has_never_joined(directory: &Path) -> bool {
     read_identity(directory).is_ok_and(|identity| identity.genesis.is_none())

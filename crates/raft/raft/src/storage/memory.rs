@@ -13,7 +13,8 @@ use crate::storage::files::FileStore;
 
 /// The storage of one member in memory, for tests. Keep the value to start the member again.
 ///
-/// Clones are handles of the same storage. A start takes the storage away from a member that still runs.
+/// Clones are handles of the same storage. Starting a member on it revokes the access of any member that is still
+/// running on it.
 #[derive(Clone, Debug, Default)]
 pub struct MemoryStorage {
     log: MemoryDisk,
@@ -23,7 +24,8 @@ pub struct MemoryStorage {
 #[derive(Debug, Default)]
 struct MemoryContents {
     files: NamedFiles,
-    /// The number of starts and power cuts.
+    /// A generation counter, incremented by each start and simulated power cut. Handles from an earlier generation
+    /// fail.
     opening: u64,
     changes_until_power_cut: Option<u32>,
     delays: Option<DelayFn>,
@@ -53,7 +55,7 @@ impl MemoryStorage {
         self.content.lock().changes_until_power_cut = changes;
     }
 
-    /// Whether the power cut is still to come.
+    /// Whether a power cut scheduled with `cut_power_after` is still pending.
     #[doc(hidden)]
     #[must_use]
     pub fn awaits_power_cut(&self) -> bool {
@@ -67,7 +69,8 @@ impl MemoryStorage {
         &self.log
     }
 
-    /// From the next start on, the member awaits `delay` before each piece of work, as if a thread did it.
+    /// From its next start on, the member awaits `delay` before each operation, to simulate the time that it would take
+    /// on a thread.
     #[doc(hidden)]
     pub fn delay_work<F>(&self, delay: impl Fn(StorageWorkKind) -> F + Send + Sync + 'static)
     where

@@ -8,12 +8,12 @@ use tracing::warn;
 
 /// The free space of the volume, together with the space that the log in the directory `log` takes.
 pub(crate) fn log_space(log: &Path) -> Option<u64> {
-    // On Windows, a directory's entry has an outdated length while the file is open.
+    // Query each file by its path, because on Windows a directory entry has an outdated length while the file is open.
     let files = fs::read_dir(log).into_iter().flatten().filter_map(|entry| entry.ok()?.path().symlink_metadata().ok());
     Some(free_bytes(log)? + files.map(|file| allocated_bytes(&file)).sum::<u64>())
 }
 
-/// Creates the file `reserve`, or refills one that takes no space, if there is ample space for it.
+/// Creates the file `reserve` and allocates its disk space, unless that is already done or free space is low.
 ///
 /// A compaction writes before it frees anything, so a member on a full volume can recover only with space set aside.
 pub(crate) fn keep_reserve(reserve: &Path) {

@@ -31,7 +31,7 @@ pub(crate) struct SnapshotExport<A: App> {
     pub(crate) schema: Arc<MemberTypeSchema>,
     pub(crate) peer: NodeId,
     pub(crate) accepts_list: bool,
-    /// The peer's newest request. The peer repeats it while waiting.
+    /// The receiving peer's latest chunk request, which it repeats while it waits.
     pub(crate) requests: watch::Receiver<ChunkRequest>,
 }
 
@@ -94,7 +94,8 @@ impl<A: App> SnapshotExport<A> {
             if let Some(peer) = status.progress.get(&self.peer).filter(|peer| matched < peer.match_index) {
                 matched = peer.match_index;
                 heard = Instant::now();
-                // The goal is fixed, so that a member that is slower than the writes doesn't hold the log for ever.
+                // Finish once the peer reaches the last index as of its first progress. With a moving goal, a peer that
+                // is slower than the writes would block log compaction forever.
                 if *goal.get_or_insert(status.last.index) <= matched {
                     break;
                 }
@@ -103,7 +104,8 @@ impl<A: App> SnapshotExport<A> {
         Ok(())
     }
 
-    /// Writes the present state to a file. Returns its last entry, length and types, unless the peer gives up meanwhile.
+    /// Writes a snapshot of the current state to a file. Returns the snapshot's last log index, length and item types,
+    /// or `None` if the transfer is abandoned meanwhile.
     async fn write(
         &mut self,
         first: ChunkRequest,
@@ -143,20 +145,23 @@ impl<A: App> SnapshotExport<A> {
             written = &mut written => return written,
             () = until_unwanted(&mut self.requests, first) => drop(wanted),
         }
-        // The next export must not find this one still writing the file.
+        // Wait for the cancelled write to end, so that it can't interfere with the next export, which uses the same
+        // file.
         let _cancelled = written.await;
         Ok(None)
     }
 
     async fn read(&self, offset: u64, total: u64) -> io::Result<Vec<u8>> {
-        // Even a small snapshot has several chunks, so that every test and simulation takes the path of a large one.
+        // Split even a small snapshot into several chunks, so that all tests and simulations exercise the code path of
+        // a large one.
         let length = total.div_ceil(3).min(CHUNK_BYTES_MAX).min(total - offset);
         let name = self.name();
         let mut chunk = vec![0; length as usize];
         with_files(&self.files, move |files| files.read_at(&name, offset, &mut chunk).map(|()| chunk)).await
     }
 
-    /// Sends a chunk for as long as the peer asks for it, however slow the link is.
+    /// Sends a chunk, without a time limit as long as the peer keeps repeating its request for it, so that a slow link
+    /// works.
     async fn send(&mut self, fetch: ChunkRequest, total: u64, chunk: Vec<u8>) {
         let transfer = Bulk { header: Message::Chunk { fetch, total }.encode(), body: chunk.into() };
         tokio::select! {
@@ -185,12 +190,14 @@ async fn until_unwanted(requests: &mut watch::Receiver<ChunkRequest>, fetch: Chu
 struct SnapshotExportProgress {
     bytes: AtomicU64,
     is_written: AtomicBool,
-    /// Whether the log has had to drop entries that follow the snapshot.
+    /// Whether the transfer was abandoned because the log reached its size limit, and so can't retain the entries that
+    /// follow the snapshot.
     is_outrun: AtomicBool,
 }
 
-/// Raises the log's limit as the snapshot grows, and abandons the transfer before the retained log makes writes wait.
-/// Also reports a snapshot that has stopped growing, so that another member takes over.
+/// Runs during an export. Raises the log's size limit as the snapshot grows, and abandons the transfer before the
+/// retained log would block writes. Also records a failure if writing the snapshot stalls, so that another member takes
+/// over as leader.
 async fn supervise<A: App>(running: &RunningMember<A>, peer: NodeId, progress: &SnapshotExportProgress) -> Infallible {
     let applied_bytes = || running.machine.flusher.upgrade().map_or(0, |it| it.applied_bytes.load(Ordering::Relaxed));
     let transfers = &running.transfers;
@@ -220,7 +227,7 @@ const OUTRUN: &str =
 
 const CHUNK_BYTES_MAX: u64 = 2 << 20;
 
-/// After this time without a request or progress, the snapshot is dropped.
+/// The transfer is abandoned after this time without a request from the receiver, or progress in its log.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 
 const LOOK_INTERVAL: Duration = Duration::from_millis(200);

@@ -1,4 +1,5 @@
-//! The driver's gate, which admits all entries and connects the transfers to the log.
+//! This crate's `AppendGate` for the Raft driver. It admits all entries, and coordinates snapshot transfers with the
+//! log's compaction.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -20,13 +21,14 @@ use crate::log_limit::LogSizeLimit;
 
 #[derive(Debug)]
 pub(crate) struct SnapshotTransferState {
-    /// The leader's offer, until the end of the import.
+    /// The snapshot that the leader has offered to this member. Cleared when the import ends.
     pub(crate) offer: watch::Sender<Option<SnapshotOffer>>,
     /// Notified when the received snapshot is installed or not needed.
     pub(crate) offer_decided: Notify,
-    /// By receiver: the index after which log entries must be kept.
+    /// For each member that is receiving a snapshot, the index after which log entries must not be compacted.
     pub(crate) holds: Mutex<BTreeMap<NodeId, LogIndex>>,
-    /// The last entry of the newest snapshot that a caller asked for.
+    /// The index up to which the log should be compacted: the last entry of the latest snapshot requested through
+    /// `RaftNode::snapshot`.
     pub(crate) compaction_wanted: Mutex<Option<LogIndex>>,
     pub(crate) log_limit: Arc<LogSizeLimit>,
     /// When a snapshot for another member last failed or stalled here, unless one has succeeded since.
@@ -76,7 +78,7 @@ impl AppendGate for SnapshotTransferGate {
             }
             LogEvent::Unreadable(index) => self.0.log_limit.note_unreadable(index),
             LogEvent::SnapshotUnneeded(_) => self.0.offer_decided.notify_one(),
-            // A member that has just become leader tries again, whatever failed before.
+            // On becoming leader, forget earlier export failures, so that this member tries to send snapshots again.
             LogEvent::Leader { leader, .. } if leader == Some(self.1) => *self.0.export_failure.lock() = None,
             _ => {}
         }
@@ -107,6 +109,6 @@ impl AppendGate for SnapshotTransferGate {
     }
 }
 
-/// A member that couldn't write a snapshot isn't asked to lead for this long. So if no member can write one, leadership
-/// soon stops moving.
+/// How long a member is considered unfit to lead after it failed to write a snapshot for a peer. So if no member can
+/// write one, leadership soon stops moving between them.
 const FAILURE_AGE_MAX: Duration = Duration::from_secs(300);

@@ -37,7 +37,7 @@ pub(crate) struct SnapshotChunk {
 }
 
 impl<A: App> SnapshotImport<A> {
-    /// Imports one snapshot at a time. The numbers of the transfers follow the random number `transfer`.
+    /// Imports the offered snapshots, one at a time. Transfer ids count up from `transfer`, which should be random.
     pub(crate) async fn run(mut self, mut transfer: u64) {
         let running = Arc::clone(&self.running);
         let offer = &running.transfers.offer;
@@ -58,7 +58,7 @@ impl<A: App> SnapshotImport<A> {
                 health.transfer_succeeded(own);
                 pause = FAILURE_PAUSE;
             }
-            // A leader repeats its offer with every heartbeat.
+            // Clear the offer. If the snapshot is still needed, the leader offers it again with its next heartbeat.
             offer.send_replace(None);
         }
     }
@@ -83,13 +83,15 @@ impl<A: App> SnapshotImport<A> {
             }
         }
         let (applied, checksum) = self.holding_log(source, fetch, with_files(&self.files, verify)).await?;
-        // The description accompanies the first chunk, but on the control lane, which may lose it.
+        // Request the snapshot's item types again if they are missing. They are sent with the first chunk, but on the
+        // control lane, which may lose them.
         let mut requests = 0;
         while self.schema.awaits_description(checksum) {
             if requests == DESCRIPTION_REQUESTS_MAX {
                 return Err(io::Error::other("the description of the snapshot's types hasn't arrived"));
             }
-            // A source that has dropped the snapshot responds with a new one, and will never describe the old one.
+            // Give up if the first chunk has changed: the source has replaced its snapshot, and will never send the old
+            // one's item types.
             if self.fetch(source, ChunkRequest { transfer, offset: 0 }, last).await != first_response {
                 return Ok(());
             }
@@ -100,7 +102,8 @@ impl<A: App> SnapshotImport<A> {
         Ok(())
     }
 
-    /// Repeats the request for the `end` of the snapshot during `work`, so that the source keeps the log that follows it.
+    /// Runs `work` while repeating the request for the `end` of the snapshot. This keep-alive makes `source` retain the
+    /// log entries that follow the snapshot.
     async fn holding_log<T>(&self, source: NodeId, end: ChunkRequest, work: impl Future<Output = T>) -> T {
         let mut work = core::pin::pin!(work);
         loop {
@@ -111,9 +114,11 @@ impl<A: App> SnapshotImport<A> {
         }
     }
 
-    /// The length of the snapshot and a chunk. `None` if the source has dropped the snapshot, or is silent and deposed.
+    /// Requests a chunk until it arrives, and returns it with the snapshot's total length. Returns `None` if `source`
+    /// has dropped the snapshot, or doesn't respond and is no longer the leader.
     ///
-    /// Also `None` once the log has grown beyond `last`: another leader had the entries, so no snapshot is needed.
+    /// Also returns `None` once the local log has grown beyond `last`: another leader has supplied the entries, so no
+    /// snapshot is needed.
     async fn fetch(&mut self, source: NodeId, wanted: ChunkRequest, last: Position) -> Option<(u64, Bytes)> {
         let mut silences = 0;
         while silences < SILENCES_MAX || self.running.role().leader.is_none_or(|leader| leader == source) {
@@ -151,7 +156,7 @@ impl<A: App> SnapshotImport<A> {
     }
 }
 
-/// The header and the checksum of the received snapshot.
+/// Verifies the received snapshot file, and returns its header and checksum.
 fn verify(files: &dyn FileStore) -> io::Result<(AppliedState, u128)> {
     checked_file::verify(files, RECEIVED)?;
     Ok((checked_file::open(files, RECEIVED)?.0, checksum(files, RECEIVED)?))
@@ -159,12 +164,13 @@ fn verify(files: &dyn FileStore) -> io::Result<(AppliedState, u128)> {
 
 const REPEAT_INTERVAL: Duration = Duration::from_millis(250);
 
-/// How often a snapshot's description is requested. The transfer then fails and starts again.
+/// The maximum number of requests for a snapshot's item types. The transfer then fails and starts again.
 const DESCRIPTION_REQUESTS_MAX: u32 = 20;
 
 /// The number of requests without a response after which a transfer from a former leader is abandoned.
 const SILENCES_MAX: u64 = 6;
 
-/// The pause doubles with each failure in a row, because every attempt makes the leader write a snapshot.
+/// The initial pause after a failed import. It doubles with each consecutive failure, because every attempt makes the
+/// leader write a snapshot.
 const FAILURE_PAUSE: Duration = Duration::from_secs(5);
 const FAILURE_PAUSE_MAX: Duration = Duration::from_secs(120);

@@ -31,7 +31,7 @@ impl AppFault {
     }
 }
 
-/// Waits for as long as `work` takes at the member `id`.
+/// Simulates the time that `work` takes on member `id`, including any injected slowness or hang.
 pub(crate) async fn delay(run_state: Weak<SimulationRunState>, id: NodeId, work: StorageWorkKind) {
     let Some(run_state) = run_state.upgrade() else { return };
     let began = Instant::now();
@@ -46,7 +46,7 @@ pub(crate) async fn delay(run_state: Weak<SimulationRunState>, id: NodeId, work:
     }
 }
 
-/// Injects a brief application fault into `victim`, among the other faults.
+/// Injects a brief application fault into `victim` during the fault phase.
 pub(crate) async fn inject_brief_app_fault(run_state: Arc<SimulationRunState>, victim: NodeId) {
     begin(&run_state, victim);
     run_state.outage().await;
@@ -96,7 +96,8 @@ fn begin(run_state: &SimulationRunState, victim: NodeId) -> AppFault {
     app_fault
 }
 
-/// Writes at the `others`, and watches the length of every log.
+/// Keeps writing through the `others` while `victim` has its fault. Fails if writes keep failing, or any member's log
+/// exceeds its size limit.
 async fn keep_writing(
     run_state: &SimulationRunState,
     victim: NodeId,
@@ -118,7 +119,8 @@ async fn keep_writing(
         }
         for (id, node) in run_state.running.lock().iter() {
             let padded = node.last_entry().map_or(0, |last| last.index.since(first)).min(node.stats().log_size);
-            // The margin is for entries without commands, entries in flight, and the allowance for the snapshot.
+            // Allow twice the limit, as a margin for entries without commands, entries in flight, and the snapshot's
+            // addition to the limit.
             if padded * PADDING_BYTES as u64 > 2 * run_state.config.max_log_bytes {
                 return Err(format!("the log of member {id} has {padded} entries of {PADDING_BYTES} bytes"));
             }
@@ -134,5 +136,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const WRITES: u32 = 60;
 const PADDING_BYTES: usize = 4 << 10;
 
-/// A leader hands over after three seconds. Reports and the election take a little longer.
+/// The maximum time for which writes may fail. A leader with a faulty application transfers leadership after three
+/// seconds, and status reports and the election take a little longer.
 const OUTAGE_MAX: Duration = Duration::from_secs(5);

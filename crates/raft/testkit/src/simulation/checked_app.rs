@@ -1,4 +1,5 @@
-//! Wraps a member's application, and compares it with a twin that never restores and gets one command at a time.
+//! Wraps a member's application, and compares it with a twin: a reference copy that applies one command at a time and
+//! never restores a snapshot.
 
 use core::ops::RangeInclusive;
 use std::collections::BTreeMap;
@@ -22,9 +23,9 @@ pub(crate) type SimulatedNode = RaftNode<Deduplicated<CheckedApp>>;
 pub(crate) struct InvariantChecker {
     pub(crate) model: Arc<AppUnderTest>,
     pub(crate) ledger: Mutex<CommandLedger>,
-    /// The first reply to each command, in their order.
+    /// The first reply that each command produced, in the order in which the commands were applied.
     pub(crate) replies: Mutex<Vec<Reply>>,
-    /// The state that the command generator sees.
+    /// A copy of the application that follows the newest state, and is passed to the command generator.
     pub(crate) latest: Mutex<Option<AppInstance>>,
     pub(crate) snapshots: Mutex<SnapshotRecords>,
     pub(crate) app_faults: Mutex<BTreeMap<NodeId, AppFault>>,
@@ -46,7 +47,8 @@ impl InvariantChecker {
         Invariant::NeverPanics.catching(work).map_err(|violation| self.fail(violation)).ok()
     }
 
-    /// Generates a command for the newest state of any member. Returns its ticket and its version.
+    /// Generates a command based on the newest state that any member has reached. Returns its ticket, which is its id
+    /// in the ledger, and the application version that it needs.
     pub(crate) fn generate(&self, rng: &mut StdRng) -> Result<(usize, u32), InvariantViolation> {
         let mut slot = self.latest.lock();
         let count = self.replies.lock().len();
@@ -67,8 +69,8 @@ impl InvariantChecker {
         replica.commit(count)
     }
 
-    /// Applies the commands `batch` in one call. A reply that differs from a command's first reply violates
-    /// `invariant`.
+    /// Applies the commands with the numbers in `batch` to `replica` in one call. Reports a violation of `invariant` if
+    /// a reply differs from the first reply to the same command.
     pub(crate) fn apply(
         &self,
         replica: &mut AppInstance,
@@ -109,8 +111,8 @@ pub(crate) enum AppFault {
 
 #[derive(Default)]
 pub(crate) struct SnapshotRecords {
-    /// The application's snapshots by their count of commands. A member's snapshot holds only the count, so that the
-    /// order of a hash map affects neither `compare_replicas` nor the run.
+    /// The application's real snapshots, keyed by the number of commands applied. The snapshot that a member stores
+    /// contains only that number, so that the order of a hash map affects neither `compare_replicas` nor the run.
     bytes: BTreeMap<usize, Vec<u8>>,
     pub(crate) are_failing: bool,
     pub(crate) last_failure: Option<Instant>,
@@ -133,9 +135,10 @@ pub(crate) struct PersistedState {
     pub(crate) is_database: bool,
     pub(crate) committed: DatabaseContents,
     pub(crate) synced: DatabaseContents,
-    /// Whether the process has loaded its stored state.
+    /// Whether the current process has finished loading its stored state. A restore after that installs another
+    /// member's snapshot.
     pub(crate) is_loaded: bool,
-    /// The next call of `apply_batch` or `restore` fails, if it comes before this time.
+    /// If set, the next call of `apply_batch` or `restore` fails, provided that it happens before this time.
     pub(crate) fails_before: Option<Instant>,
     highest_count: usize,
 }
@@ -149,7 +152,7 @@ pub(crate) struct CheckedApp {
     /// The batches that `replica` has applied since its start or its last restore.
     batches: Vec<RangeInclusive<usize>>,
     requests: EncodedRequests,
-    /// The invariant that is violated if the states differ.
+    /// The invariant to report as violated if `replica` and `twin` differ.
     suspect: Invariant,
     pub(crate) count: usize,
 }
@@ -177,7 +180,7 @@ impl CheckedApp {
         })
     }
 
-    /// Brings the twin and then the replica to `count`, and compares their states.
+    /// Advances the twin and then the replica to the state after `count` commands, and compares the two.
     fn change(
         &mut self,
         what: &str,
@@ -197,7 +200,8 @@ impl CheckedApp {
         persisted.highest_count = persisted.highest_count.max(self.count);
     }
 
-    /// Finds the cause by replays, each of which resembles the replica in one more respect than the previous one.
+    /// Finds the cause of `violation` by replaying the commands: first one by one, then with the replica's
+    /// transactions, then also with its batches. The first replay that fails identifies the invariant.
     fn diagnose(&self, violation: InvariantViolation) -> InvariantViolation {
         let fails = |replay: &dyn Fn() -> Result<AppInstance, InvariantViolation>| {
             Invariant::NeverPanics.catching(|| self.compare(&replay()?, "")).is_err()
@@ -216,7 +220,8 @@ impl CheckedApp {
         invariant.broken(format_args!("{situation}{}", violation.finding))
     }
 
-    /// Commits where the replica did, and passes up to `batch_max` commands at once.
+    /// Replays the commands on a new copy of the application. It commits where the replica did, and applies up to
+    /// `batch_max` commands per call.
     fn replay_transactions(&self, batch_max: usize) -> Result<AppInstance, InvariantViolation> {
         let mut copy = self.checker.replay(self.batches.first().map_or(self.count, |batch| batch.start() - 1))?;
         for batch in &self.batches {
@@ -255,7 +260,7 @@ impl CheckedApp {
 }
 
 impl App for CheckedApp {
-    /// A ticket of the ledger, the version of its command, and padding that fills the log.
+    /// The real command's ticket in the ledger, the application version that it needs, and padding that fills the log.
     type Command = (usize, u32, String);
     /// The count of applied commands, including this one.
     type Reply = usize;

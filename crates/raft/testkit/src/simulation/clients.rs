@@ -10,7 +10,8 @@ use crate::simulation::failure::Invariant;
 use crate::simulation::maintenance::maintain;
 use crate::simulation::run_state::SimulationRunState;
 
-/// Begins requests in bursts, without waiting for responses. Each request holds a clone of `open`.
+/// Starts client requests in bursts during the fault phase, without waiting for responses. Each request holds a clone
+/// of `open`, so that channel closes when all have finished.
 pub(crate) async fn make_requests(run_state: Arc<SimulationRunState>, open: mpsc::Sender<()>) {
     while run_state.has_faults() {
         run_state.wait(0..100).await;
@@ -61,7 +62,7 @@ async fn write_many(run_state: &SimulationRunState, node: &SimulatedNode) -> Res
     replies.map(drop)
 }
 
-/// Repeats a command at other members while its outcome is unknown.
+/// Writes a command with a request id, and retries it at other members while its outcome is unknown.
 async fn write_with_id(run_state: &SimulationRunState, mut id: NodeId, mut node: SimulatedNode) -> Result<(), Error> {
     let Some(command @ (ticket, ..)) = generate(run_state) else { return Ok(()) };
     let request = if run_state.checker.model.omits_request_ids {
@@ -76,7 +77,7 @@ async fn write_with_id(run_state: &SimulationRunState, mut id: NodeId, mut node:
         (id, node) = other;
         run_state.report().repeated_requests += 1;
         let was_applied = run_state.checker.ledger.lock().is_applied(ticket);
-        // A refused retry says nothing about the first attempt.
+        // If the retry fails, keep the unknown outcome: a refused retry says nothing about the first attempt.
         outcome = node.append_entry(request.clone()).await.or(outcome);
         run_state.report().deduplicated_requests += u64::from(was_applied && outcome.is_ok());
     }

@@ -1,6 +1,6 @@
 //! Makes applied log entries of running members unreadable in some runs.
 //!
-//! The damage ends with its process, because a start refuses a damaged log.
+//! The damage is repaired when the member's process exits, because a member refuses to start with a damaged log.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use crate::simulation::clients::{read, write};
 use crate::simulation::failure::{Invariant, InvariantViolation};
 use crate::simulation::run_state::{ProcessFault, SimulationRunState};
 
-/// Damages an entry now and then, among the other faults.
+/// Damages a random log entry from time to time during the fault phase, and repairs all logs afterwards.
 pub(crate) async fn damage_entries(run_state: Arc<SimulationRunState>) {
     let disks = &run_state.disks;
     while run_state.has_faults() {
@@ -25,7 +25,8 @@ pub(crate) async fn damage_entries(run_state: Arc<SimulationRunState>) {
     disks.storages.lock().values().for_each(|storage| storage.log_disk().repair());
 }
 
-/// Damages entries that one of three or more healthy voters lacks, and checks that it catches up.
+/// Lets one of three or more healthy voters fall behind, damages the entries that it lacks in other members' logs, and
+/// checks that it still catches up.
 pub(crate) async fn strand_a_follower(run_state: &SimulationRunState) -> Result<(), InvariantViolation> {
     let mut others = Vec::from_iter(run_state.members.lock().iter().copied());
     others.sort_by_key(|id| !run_state.leads(*id));
@@ -35,7 +36,8 @@ pub(crate) async fn strand_a_follower(run_state: &SimulationRunState) -> Result<
     for _ in 0..missed {
         serve(run_state, others[0], "without a member").await?;
     }
-    // After a start, a member has no entries in memory.
+    // Restart the other members to empty their entry caches, so that they must read the damaged entries from their
+    // logs.
     others.iter().for_each(|id| run_state.strike(*id, ProcessFault::Restart));
     sleep(POLL_INTERVAL).await;
     for id in &others {
@@ -44,12 +46,12 @@ pub(crate) async fn strand_a_follower(run_state: &SimulationRunState) -> Result<
 
     others.sort_by_key(|id| !run_state.leads(*id));
     let damaged = run_state.disks.draw(1..others.len() as u64 + 1) as usize;
-    // The entries that are in memory again: the new term's first one, and a write for each member.
+    // Skip the entries cached since the restart: the new term's first entry, and one write per member.
     let cached = others.len() as u64 + 1;
     for id in &others[..damaged] {
         damage_applied_entry(run_state, *id, cached + run_state.disks.draw(0..missed));
     }
-    // Sometimes so many other members leave that the quorum needs the lagging member.
+    // In half of the runs, disconnect so many other members that the quorum needs the lagging one.
     let leaving = if run_state.disks.draw(0..2) == 0 { others.len() / 2 } else { 0 };
     let (staying, leaving) = others.split_at(others.len() - leaving);
     for id in staying {
@@ -68,7 +70,7 @@ fn damage_applied_entry(run_state: &SimulationRunState, id: NodeId, distance: u6
     }
 }
 
-/// A write and a read at the member `id` must succeed in time.
+/// Checks that a write and a read succeed at member `id` within `OUTAGE_MAX`.
 async fn serve(run_state: &SimulationRunState, id: NodeId, situation: &str) -> Result<(), InvariantViolation> {
     let began = Instant::now();
     loop {
@@ -90,5 +92,6 @@ async fn serve(run_state: &SimulationRunState, id: NodeId, situation: &str) -> R
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// A leader offers a snapshot after three seconds at the latest, and pauses for five after a transfer that has failed.
+/// The maximum time until a member must serve requests again. A leader offers a snapshot within three seconds, and
+/// pauses for five after a failed transfer.
 const OUTAGE_MAX: Duration = Duration::from_secs(10);

@@ -16,7 +16,8 @@ pub(crate) struct SimulatedDisks {
 }
 
 impl SimulatedDisks {
-    /// Uses a random stream of its own, so that it doesn't change the seed's other choices.
+    /// Decides whether this run damages log entries. Uses a separate random generator, so that the seed's other choices
+    /// are unaffected.
     pub(crate) fn new(seed: u64) -> Self {
         let mut rng = StdRng::seed_from_u64(seed ^ u64::from_be_bytes(*b"damaging"));
         Self { get_damaged: rng.random_ratio(1, 3), storages: Mutex::default(), rng: Mutex::new(rng) }

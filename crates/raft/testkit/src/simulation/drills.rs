@@ -22,7 +22,7 @@ pub(crate) fn run_drills(checker: &InvariantChecker, rng: &mut StdRng) -> Result
     if model.can_reopen {
         restarted = vec![(model.create()?, Invariant::Loads), (model.create()?, Invariant::Atomic)];
     }
-    // A group's first entry holds no command.
+    // Start with a commit without commands, as a member does for its group's first log entry.
     batched.commit_nothing()?;
     while drills.count < total {
         let batch = drills.count + 1..=total.min(drills.count + rng.random_range(1..=BATCH_MAX));
@@ -58,9 +58,9 @@ pub(crate) fn run_drills(checker: &InvariantChecker, rng: &mut StdRng) -> Result
 
 struct AppReplayChecks<'a> {
     checker: &'a InvariantChecker,
-    /// Commits after every command, and never restores or restarts.
+    /// The reference copy of the application, which commits after every command and never restores or restarts.
     reference: AppInstance,
-    /// The commands that `reference` has applied.
+    /// The number of commands that `reference` has applied.
     count: usize,
 }
 
@@ -70,7 +70,8 @@ impl AppReplayChecks<'_> {
         batch.try_for_each(|count| self.checker.step(&mut self.reference, count, Invariant::Deterministic))
     }
 
-    /// Takes a snapshot before `batch`, and writes it afterwards. `before` has the state that it must contain.
+    /// Takes a snapshot, applies `batch`, and only then writes the snapshot. Checks that it still has the state of
+    /// `before`.
     fn advance_during_snapshot(
         &mut self,
         batch: RangeInclusive<usize>,
@@ -79,7 +80,8 @@ impl AppReplayChecks<'_> {
         let what = format!("with a snapshot taken after command {} and written after {}", self.count, batch.end());
         let snapshot = self.reference.app.freeze();
         let timeout = &self.checker.model.blocked_timeout;
-        // A snapshot may freeze the state with a lock. `apply` then blocks until another thread has written it.
+        // Write the snapshot on another thread, at the latest after a timeout: it may freeze the state by holding a
+        // lock, which blocks `apply` until it is written.
         let written = std::thread::scope(|scope| {
             let (applying, applied) = mpsc::channel::<()>();
             let writer = scope.spawn(move || {
@@ -127,7 +129,8 @@ impl AppReplayChecks<'_> {
         invariant: Invariant,
     ) -> Result<AppInstance, InvariantViolation> {
         let what = format!("after a restart with {} committed and {uncommitted} uncommitted commands", self.count);
-        // Wrong replies are left to the copies that commit these commands, which can name the cause.
+        // Ignore failures here. Wrong replies are detected by the copies that commit these commands, which can identify
+        // the cause.
         let _checked_later = invariant.catching(|| self.apply(&mut copy, self.count + uncommitted));
         let mut copy = invariant.blamed(&what, || Ok(copy.reopen()))?;
         copy.resume()?;
@@ -138,7 +141,8 @@ impl AppReplayChecks<'_> {
         Ok(copy)
     }
 
-    /// A local snapshot is valid only on its own storage, so the copy that wrote it restores it.
+    /// Checks that `copy` can restore its own local snapshot. Such a snapshot is valid only on the storage that wrote
+    /// it.
     fn restore_local_snapshot(&self, mut copy: AppInstance) -> Result<(), InvariantViolation> {
         if copy.has_database() {
             return Ok(());
@@ -150,7 +154,8 @@ impl AppReplayChecks<'_> {
         })
     }
 
-    /// Installs a snapshot like a member that crashes before the commit, and again after the sync.
+    /// Checks that a restored snapshot survives restarts: one between the restore and its commit, and another after the
+    /// sync.
     fn restart_around_restore(&self) -> Result<(), InvariantViolation> {
         Invariant::StoresRestored.blamed("after restoring a snapshot", || {
             let mut copy = self.checker.model.create()?;
@@ -170,5 +175,5 @@ impl AppReplayChecks<'_> {
     }
 }
 
-/// Commands in one transaction.
+/// The maximum number of commands in one transaction.
 const BATCH_MAX: usize = 8;

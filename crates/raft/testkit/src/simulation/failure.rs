@@ -11,7 +11,7 @@ pub struct Failure {
 }
 
 impl Failure {
-    /// The seed that repeats the run.
+    /// Returns the seed that reproduces the failed run.
     #[must_use]
     pub const fn seed(&self) -> u64 {
         self.seed
@@ -85,7 +85,8 @@ impl Invariant {
         })
     }
 
-    /// Any failure of `work` violates this invariant, since the same work succeeds outside of `situation`.
+    /// Runs `work`, and reports any failure as a violation of this invariant, described by `situation`. The same work
+    /// is known to succeed outside that situation.
     pub(crate) fn blamed<T>(
         self,
         situation: &str,

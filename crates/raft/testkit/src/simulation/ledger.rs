@@ -1,7 +1,7 @@
-//! The order of all commands, and the responses that their callers got.
+//! Records the order in which commands are applied, and the responses that their callers got.
 //!
-//! A state is named by its count of commands. Since all members share one order, a history is linearizable if no
-//! response has a lower count than a response that preceded the request.
+//! A state is identified by its count: the number of commands applied so far. Since all members apply the same order, a
+//! history is linearizable if no response has a lower count than a response that preceded its request.
 
 use std::collections::BTreeSet;
 
@@ -11,13 +11,14 @@ use crate::simulation::failure::{Invariant, InvariantViolation};
 
 #[derive(Default)]
 pub(crate) struct CommandLedger {
-    /// Each command and its outcome, indexed by ticket.
+    /// Each submitted command with its outcome. Its index in this list is called its ticket.
     commands: Vec<(Vec<u8>, CommandOutcome)>,
     /// The tickets, in the order in which their commands were first applied.
     order: Vec<usize>,
     /// The log index of each command in `order`.
     indexes: Vec<LogIndex>,
-    /// Tickets that must directly follow the previous ticket.
+    /// The tickets whose commands must be applied directly after that of the previous ticket, because both belong to
+    /// one `append_entries` call.
     joined: BTreeSet<usize>,
     /// The highest command count in any response.
     pub(crate) responded: usize,
@@ -37,7 +38,7 @@ impl CommandLedger {
         self.commands.len() - 1
     }
 
-    /// Declares consecutive tickets to be one call of `append_entries`.
+    /// Records that these consecutive `tickets` belong to one `append_entries` call.
     pub(crate) fn join(&mut self, tickets: impl Iterator<Item = usize>) {
         self.joined.extend(tickets.skip(1));
     }
@@ -46,17 +47,19 @@ impl CommandLedger {
         matches!(self.commands[ticket].1, CommandOutcome::Applied { .. })
     }
 
-    /// The ticket that continues an unfinished call in the state `count`.
+    /// Returns the ticket that must be applied next, if the first `count` commands end in the middle of an
+    /// `append_entries` call.
     fn due(&self, count: usize) -> Option<&usize> {
         self.joined.get(&(self.order.get(count.checked_sub(1)?)? + 1))
     }
 
-    /// The command that leads to the state `count`, with its log index.
+    /// Returns the log index and the encoding of command number `count` in the applied order, starting at 1.
     pub(crate) fn command(&self, count: usize) -> (LogIndex, Vec<u8>) {
         (self.indexes[count - 1], self.commands[self.order[count - 1]].0.clone())
     }
 
-    /// Records the log index that a member gave to the command `count`, after [`applied`](Self::applied).
+    /// Records the log index at which a member applied command number `count`, and checks that it agrees with earlier
+    /// reports. Call this after [`applied`](Self::applied).
     pub(crate) fn indexed(&mut self, count: usize, index: LogIndex) -> Result<(), InvariantViolation> {
         match self.indexes.get(count - 1) {
             Some(first) if *first == index => {}
@@ -106,7 +109,8 @@ impl CommandLedger {
         }
     }
 
-    /// `before` is the value of `responded` when the read began.
+    /// Checks that a read which saw `count` commands is linearizable. `before` is the value of `responded` when the
+    /// read began.
     pub(crate) fn read(&mut self, before: usize, count: usize) -> Result<(), InvariantViolation> {
         if self.due(count).is_some() {
             return Err(Invariant::Linearizable.broken("a read saw a part of a call of `append_entries`"));

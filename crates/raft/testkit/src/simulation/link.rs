@@ -17,12 +17,12 @@ use tokio::time::{Instant, sleep_until};
 use crate::simulation::run_state::{ProcessFault, SimulationRunState};
 
 pub(crate) struct SimulatedLink {
-    /// This reference dies at a crash, so that no destructor sends a frame.
+    /// Can no longer be upgraded once the simulated process has crashed, so that its destructors can't send frames.
     life: Weak<Arc<SimulationRunState>>,
     node: NodeId,
     reliable: Arc<dyn Transport>,
     faulty: Arc<dyn Transport>,
-    /// The arrival of the last frame to each peer.
+    /// When the last frame sent to each peer will arrive. Later frames aren't delivered before that.
     arrivals: Mutex<BTreeMap<NodeId, Instant>>,
     chunks: AtomicU32,
 }
@@ -72,8 +72,9 @@ impl TransportHooks for SimulatedLink {
         Ok(())
     }
 
-    /// A small snapshot has three chunks. The receiver stores the last, records the types in four file changes, and
-    /// then begins the installation.
+    /// Delays a snapshot chunk, and sometimes schedules a power cut at its receiver, aimed at the start of the
+    /// installation. A small snapshot has three chunks; the receiver stores the last in one file change, records the
+    /// types in four more, and then begins the installation.
     async fn passes_bulk(&self, to: NodeId, _transfer: &mut Bulk) -> bool {
         let Some(run_state) = self.life.upgrade().as_deref().cloned() else { return false };
         let is_last = self.chunks.fetch_add(1, Ordering::Relaxed) % 3 == 2;

@@ -21,7 +21,7 @@ pub(crate) async fn transfer(
 ) -> Result<(), Error> {
     let was_leader = run_state.leads(target);
     let outcome = node.transfer_leadership(target).await;
-    // Even a call that has failed may decide the next term.
+    // Exempt `target` from the priority check even if the call has failed, since it may still win the next term.
     let newest = run_state.running.lock().values().map(SimulatedNode::current_term).fold(node.current_term(), Ord::max);
     run_state.priorities.overrides.lock().insert(target, newest.next());
     outcome?;

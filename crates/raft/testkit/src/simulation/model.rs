@@ -15,26 +15,29 @@ use crate::simulation::failure::{Invariant, InvariantViolation};
 
 pub(crate) struct AppUnderTest {
     new_storage: Box<dyn Fn() -> Box<OpenAppFn> + Send + Sync>,
-    /// Whether a storage outlasts its application.
+    /// Whether the application's storage is persistent, so that the application can be dropped and reopened on it.
     pub(crate) can_reopen: bool,
-    /// Makes clients repeat commands without an id, as a negative control.
+    /// Makes clients retry commands without a request id. Tests use this to verify that the simulation detects
+    /// duplicates.
     pub(crate) omits_request_ids: bool,
-    /// Starts the members without their leader priorities, as a negative control.
+    /// Starts the members without their leader priorities. Tests use this to verify that the simulation detects a wrong
+    /// leader.
     pub(crate) omits_priorities: bool,
-    /// The real time after which `apply` is assumed to wait for a snapshot. It is halved each time that it expires.
+    /// The wall-clock time after which `apply` is assumed to be blocked by an unwritten snapshot, which is then
+    /// written. It is halved each time that it expires.
     pub(crate) blocked_timeout: Mutex<Duration>,
     pub(crate) command: Box<GenerateCommandFn>,
     pub(crate) compare_states: Box<CompareFn>,
     pub(crate) compare_replies: Box<CompareFn>,
 }
 
-/// Opens the application on the storage that the function owns.
+/// A function that opens the application on a storage, which the closure owns.
 type OpenAppFn = dyn Fn() -> Box<dyn TypeErasedApp> + Send + Sync;
 
 /// Generates a command for a state. Returns its encoding and its version.
 type GenerateCommandFn = dyn Fn(&mut StdRng, &dyn Any) -> Result<(Vec<u8>, u32), InvariantViolation> + Send + Sync;
 
-/// Describes a found and an expected value if they differ.
+/// Compares an actual value with an expected one, and returns a description of both if they differ.
 type CompareFn = dyn Fn(&dyn Any, &dyn Any) -> Option<String> + Send + Sync;
 
 pub(crate) type Reply = Box<dyn Any + Send>;
@@ -63,7 +66,8 @@ impl AppUnderTest {
         }
     }
 
-    /// Starts the application on an empty storage. Like a member, it first asks for the position.
+    /// Creates an instance of the application on an empty storage. Like a real member, it first calls
+    /// `Database::position`.
     pub(crate) fn create(&self) -> Result<AppInstance, InvariantViolation> {
         let open = (self.new_storage)();
         let mut instance = AppInstance { app: open(), open, committed: 0, synced: 0 };
@@ -98,7 +102,7 @@ fn typed<T: Any>(value: &dyn Any) -> &T {
 
 /// A copy of the application, with its storage.
 pub(crate) struct AppInstance {
-    /// Dropped before the storage.
+    /// Declared before `open`, so that the application is dropped before the storage that `open` owns.
     pub(crate) app: Box<dyn TypeErasedApp>,
     open: Box<OpenAppFn>,
     /// The count of commands at the last commit.
@@ -116,10 +120,10 @@ impl AppInstance {
         self.store(count.to_le_bytes().to_vec())
     }
 
-    /// Commits a new position for an entry without commands.
+    /// Commits a new position without applying a command, as a member does for a log entry that has none.
     pub(crate) fn commit_nothing(&mut self) -> Result<(), InvariantViolation> {
         Invariant::Commits.catching(|| self.store([&self.committed.to_le_bytes()[..], &[0xff]].concat()))?;
-        // The position may be a part of the compared state.
+        // Store the usual position again, because it may be part of the state that is compared with other copies.
         self.commit(self.committed)
     }
 
@@ -147,7 +151,8 @@ impl AppInstance {
         self
     }
 
-    /// Continues from the stored position, which may be that of any commit since the last sync.
+    /// After a reopen, reads the database's stored position and continues from there. It may be that of any commit
+    /// since the last sync; anything else is a violation.
     pub(crate) fn resume(&mut self) -> Result<(), InvariantViolation> {
         let (position, Self { committed, synced, .. }) = (self.position()?, self);
         let count = position.and_then(|bytes| bytes.first_chunk().copied()).map_or(0, usize::from_le_bytes);
@@ -172,7 +177,7 @@ pub(crate) fn write_snapshot(snapshot: Snapshot) -> Result<Vec<u8>, InvariantVio
     Ok(bytes)
 }
 
-/// An [`App`] with encoded commands.
+/// An [`App`] with its types erased: commands are passed in encoded form.
 pub(crate) trait TypeErasedApp: Any + Send + Sync {
     /// Applies one batch, and returns a reply for each command.
     fn execute(&mut self, batch: &[(LogIndex, Vec<u8>)]) -> Result<Vec<Reply>, InvariantViolation>;
@@ -191,7 +196,7 @@ impl<A: App> TypeErasedApp for A {
         });
         let mut commands = decoded.collect::<Result<Vec<_>, _>>()?.into_iter();
         let count = batch.len();
-        // The model's copies have no member, but must follow the rules of a new group too.
+        // Set the protocol version of a new group. These copies run outside any member, so nothing else sets it.
         let finding = match with_applied_protocol(2, || self.apply_batch(&mut commands)) {
             Err(error) => format!("failed: {error}"),
             Ok(_) if commands.len() > 0 => format!("took {} of {count} commands", count - commands.len()),
@@ -226,7 +231,7 @@ impl<A: App> TypeErasedApp for A {
     }
 }
 
-/// Shows unequal values from shortly before the first difference of their texts.
+/// If the values differ, returns their `Debug` texts, starting shortly before the first difference.
 pub(crate) fn difference<T: PartialEq + Debug>(found: &T, expected: &T) -> Option<String> {
     let texts = (found != expected).then(|| [format!("{found:?}"), format!("{expected:?}")])?;
     let common = texts[0].chars().zip(texts[1].chars()).take_while(|(one, other)| one == other).count();

@@ -1,4 +1,4 @@
-//! Draws the faults of processes and links.
+//! Injects random process and network faults during the fault phase.
 
 use std::sync::Arc;
 
@@ -34,7 +34,8 @@ async fn fill_disks(run_state: Arc<SimulationRunState>) {
     run_state.checker.snapshots.lock().are_failing = false;
 }
 
-/// Cuts most links between `victim`, perhaps with a second member, and the others.
+/// Temporarily partitions `victim`, sometimes together with a second member, from most other members, in one or both
+/// directions.
 async fn cut(run_state: Arc<SimulationRunState>, victim: NodeId) {
     let side = [victim, if run_state.one_in(3) { run_state.victim() } else { victim }];
     let others = Vec::from_iter(

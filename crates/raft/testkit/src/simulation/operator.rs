@@ -15,7 +15,7 @@ use crate::simulation::run_state::{FAULT_TIME, SimulationRunState};
 
 pub(crate) struct SimulatedOperator<'a> {
     run_state: &'a Arc<SimulationRunState>,
-    /// The members that are asked for changes.
+    /// The voters to which the operator sends its membership changes.
     voters: BTreeSet<NodeId>,
     newest: NodeId,
 }
@@ -79,7 +79,8 @@ impl<'a> SimulatedOperator<'a> {
         Ok(())
     }
 
-    /// If the others are a majority, the member may first lose its data and get a successor.
+    /// Removes member `id`. If the other voters form a majority, it is sometimes wiped first, and a replacement is
+    /// added.
     async fn remove(&mut self, id: NodeId) -> Result<(), InvariantViolation> {
         let run_state = self.run_state;
         run_state.members.lock().remove(&id);
@@ -99,7 +100,7 @@ impl<'a> SimulatedOperator<'a> {
         Ok(())
     }
 
-    /// Demotes a member, perhaps chooses any other voters, and makes all members voters again.
+    /// Demotes a voter, sometimes switches to a random set of voters, and finally makes all members voters again.
     async fn change_roles(&self) -> Result<(), InvariantViolation> {
         let run_state = self.run_state;
         let id = self.run_state.victim();
@@ -136,7 +137,7 @@ impl<'a> SimulatedOperator<'a> {
         Err(Invariant::Runs.broken(format_args!("the voters aren't {voters:?}: {members:?}")))
     }
 
-    /// Repeats a request after the errors that faults explain.
+    /// Sends `request` to random voters until it succeeds. Only errors that the injected faults can cause are retried.
     async fn retry_until_done<T>(
         &self,
         what: &str,
@@ -166,5 +167,5 @@ impl<'a> SimulatedOperator<'a> {
     }
 }
 
-/// The time for a change after the end of the faults.
+/// The maximum time after the fault phase within which a membership change must complete.
 const TEST_TIMEOUT: Duration = Duration::from_secs(15);

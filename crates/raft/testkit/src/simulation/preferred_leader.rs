@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep};
 use crate::simulation::failure::{Invariant, InvariantViolation};
 use crate::simulation::run_state::SimulationRunState;
 
-/// After the faults, a member of the highest priority must get the leadership and keep it.
+/// Checks that a member with the highest priority becomes the leader after the fault phase, and stays the leader.
 pub(crate) async fn check_preferred_leader(run_state: &SimulationRunState) -> Result<(), InvariantViolation> {
     let priorities = &run_state.priorities;
     let Some(highest) = highest_of_unequal(run_state) else { return Ok(()) };
@@ -30,7 +30,8 @@ pub(crate) async fn check_preferred_leader(run_state: &SimulationRunState) -> Re
     Ok(())
 }
 
-/// The leader has the highest priority, or was chosen by an explicit transfer.
+/// Checks that the leader doesn't change for `STAY_TIME`. The current leader must have the highest priority, or have
+/// been chosen by an explicit transfer.
 pub(crate) async fn check_leader_stays(run_state: &SimulationRunState) -> Result<(), InvariantViolation> {
     if highest_of_unequal(run_state).is_none() {
         return Ok(());
@@ -56,10 +57,12 @@ fn leader(run_state: &SimulationRunState) -> Option<(NodeId, Term)> {
     leaders.max_by_key(|(_, term)| *term)
 }
 
-/// A member whose snapshot has failed is unfit for 300 seconds, and the longest probation takes 384.
+/// The maximum time for leadership to reach the preferred member. A member whose snapshot has failed is unfit to lead
+/// for 300 seconds, and must then stay healthy for up to 384 seconds.
 pub(crate) const MOVE_TIME_MAX: Duration = Duration::from_secs(700);
 
-/// Outlasts the first two probations.
+/// How long the leader must stay unchanged. This outlasts the first two delays, of three and six seconds, after which a
+/// leader transfers to a preferred member.
 const STAY_TIME: Duration = Duration::from_secs(7);
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);

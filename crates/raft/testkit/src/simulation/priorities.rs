@@ -8,14 +8,16 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
 pub(crate) struct LeaderPriorities {
-    /// By id, repeating. `None` in a run without priorities.
+    /// The members' priorities, indexed by member id modulo the length. `None` in a run without priorities.
     table: Option<[i32; 16]>,
-    /// By target of an explicit transfer: the last term for which the transfer may override the priorities.
+    /// For each target of an explicit leadership transfer, the last term in which it may lead regardless of its
+    /// priority.
     pub(crate) overrides: Mutex<BTreeMap<NodeId, Term>>,
 }
 
 impl LeaderPriorities {
-    /// Uses a random stream of its own, so that it doesn't change the seed's other choices.
+    /// Draws the priorities, if this run has any. Uses a separate random generator, so that the seed's other choices
+    /// are unaffected.
     pub(crate) fn new(seed: u64) -> Self {
         let mut rng = StdRng::seed_from_u64(!seed);
         let table = rng.random_ratio(1, 4).then(|| core::array::from_fn(|_| rng.random_range(-1..3)));

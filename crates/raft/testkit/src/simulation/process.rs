@@ -1,4 +1,4 @@
-//! The process of a member, which starts again after each fault.
+//! The simulated process of a member, which restarts after each fault that stops it.
 
 use core::future::poll_fn;
 use core::pin::{Pin, pin};
@@ -53,7 +53,7 @@ impl SimulatedProcess {
         });
     }
 
-    /// Runs the process from one start until it exits. Returns `None` if no other start follows.
+    /// Runs the process from one start until it exits. Returns `None` if it must not be restarted.
     async fn live(&self, faults: &mut mpsc::Receiver<ProcessFault>) -> Option<()> {
         let Self { run_state, id, storage, persisted, .. } = self;
         let checked_app =
@@ -87,7 +87,8 @@ impl SimulatedProcess {
                 let now = Instant::now();
                 polls = (now, if polls.0 == now { polls.1 + 1 } else { 0 });
                 assert!(polls.1 < POLLS_MAX, "member {id} is in a loop that never waits");
-                // `RaftNode::snapshot` writes in its caller's task, so the power may also fail between polls.
+                // Check for the power cut before polling too: `RaftNode::snapshot` writes in its caller's task, so the
+                // cut may have happened between polls.
                 if is_armed && !storage.awaits_power_cut() {
                     return Poll::Ready(None);
                 }

@@ -1,13 +1,13 @@
 //! Counts the events and faults that a simulation has covered.
 
-/// The events and faults that a [`Simulation`](crate::Simulation) has covered, summed over its seeds. A count of zero
-/// calls for more seeds.
+/// The events and faults that a [`Simulation`](crate::Simulation) has covered, summed over its seeds. If a count is
+/// zero, run more seeds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Report {
     /// Seeds that ran.
     pub seeds: u64,
-    /// Commands with a reply.
+    /// Commands whose callers received a reply.
     pub acknowledged_commands: u64,
     /// Commands that failed without an effect.
     pub refused_commands: u64,
@@ -15,23 +15,23 @@ pub struct Report {
     pub unknown_outcomes: u64,
     /// Linearizable reads with a result.
     pub reads: u64,
-    /// Snapshots that a running member took from another member.
+    /// Snapshots that a running member received from another member and installed.
     pub installed_snapshots: u64,
     /// Starts that restored a snapshot.
     pub starts_from_snapshots: u64,
     /// Starts that finished the installation of a snapshot after a crash.
     pub interrupted_installations: u64,
-    /// Crashes between two steps of a member.
+    /// Crashes of a member at an await point.
     pub crashes: u64,
-    /// Crashes between two changes of a member's files.
+    /// Simulated power cuts, which crash a member between two changes to its files.
     pub power_cuts: u64,
-    /// Orderly stops before a restart.
+    /// Clean shutdowns that were followed by a restart.
     pub shutdowns: u64,
     /// Times that a member was paused.
     pub pauses: u64,
-    /// Cuts in both directions.
+    /// Network partitions that cut links in both directions.
     pub partitions: u64,
-    /// Cuts in one direction.
+    /// Network partitions that cut links in only one direction.
     pub one_way_cuts: u64,
     /// Members that joined a running group.
     pub added_members: u64,
@@ -39,7 +39,7 @@ pub struct Report {
     pub growths_from_one: u64,
     /// Members that were removed.
     pub removed_members: u64,
-    /// Members that led when they were chosen for removal.
+    /// Members that were the leader when they were chosen for removal.
     pub removed_leaders: u64,
     /// Members that restarted without their data, and were replaced.
     pub wiped_members: u64,
@@ -53,7 +53,7 @@ pub struct Report {
     pub multi_voter_changes: u64,
     /// Successful calls of `transfer_leadership` for a member that wasn't the leader.
     pub leadership_transfers: u64,
-    /// Seeds with unequal leader priorities in which the highest one led after the faults.
+    /// Seeds with unequal leader priorities in which a member with the highest one was the leader after the faults.
     pub preferred_leaders: u64,
     /// Commands with a request id that were sent to another member after an unknown outcome.
     pub repeated_requests: u64,
@@ -69,9 +69,9 @@ pub struct Report {
     pub failed_snapshots: u64,
     /// Calls of `compare_replicas` that covered all members of a group of two or more.
     pub replica_comparisons: u64,
-    /// Snapshots that were written after further commands.
+    /// Snapshots that were taken, but written only after further commands had been applied.
     pub delayed_snapshots: u64,
-    /// Commits of several commands at once. Zero without a database.
+    /// Database transactions that committed several commands. Zero without a database.
     pub shared_transactions: u64,
     /// Times that a database was opened again. Zero without [`with_database`](crate::Simulation::with_database).
     pub reopened_databases: u64,
@@ -79,7 +79,8 @@ pub struct Report {
     pub interrupted_transactions: u64,
     /// Times that one member's application was made slow, or hang, or fail its snapshots.
     pub strained_members: u64,
-    /// Leaders whose application had such a fault while the log was filled several times.
+    /// Leaders whose application was slow, hung or failed its snapshots while enough was written to fill the log
+    /// several times.
     pub strained_leaders: u64,
     /// Members that stopped because the simulation made `apply_batch` or `restore` fail.
     pub failed_applications: u64,

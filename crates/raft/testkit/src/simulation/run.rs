@@ -1,5 +1,5 @@
-//! The run of one seed: faults, a recovery period, a request at every member, and perhaps a long application fault at
-//! one member, or damaged logs.
+//! Runs one seed: a fault phase, a recovery period, and a check that every member serves requests. Some seeds then add
+//! a long application fault at one member, or damaged logs.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -105,7 +105,7 @@ async fn play(run_state: &Arc<SimulationRunState>) -> Result<(), InvariantViolat
     if run_state.disks.get_damaged { strand_a_follower(run_state).await } else { Ok(()) }
 }
 
-/// The time from the end of the faults until no request may fail.
+/// The recovery period after the fault phase. Once it is over, every request must succeed.
 const REST: Duration = Duration::from_secs(2);
 
 /// How long a leader waits after it failed to write a snapshot for a peer.

@@ -27,23 +27,24 @@ pub(crate) struct SimulationRunState {
     pub(crate) faults: TransportFaultRates,
     pub(crate) priorities: LeaderPriorities,
     pub(crate) disks: SimulatedDisks,
-    /// The delay of a frame, in milliseconds.
+    /// The range from which each frame's network delay is drawn, in milliseconds.
     pub(crate) delay: Range<u64>,
     pub(crate) began: Instant,
-    /// Whether applications take time, as on threads of their own. Otherwise the members' loops run them.
+    /// Whether the applications' work takes simulated time, as if it ran on separate threads. Otherwise it runs
+    /// instantly within each member's driver loop.
     pub(crate) has_delays: bool,
-    /// The members that the operator wants. Only others may stop by themselves.
+    /// The members that the simulated operator intends the group to have. Only other members may stop on their own.
     pub(crate) members: Mutex<BTreeSet<NodeId>>,
-    /// Learners that were removed. Such a learner may never have learned of its admission, and then finds its id used
-    /// up.
+    /// The learners that were removed. Such a learner may never have heard that it was added, and then stops because
+    /// its id is already used.
     pub(crate) removed_learners: Mutex<BTreeSet<NodeId>>,
     pub(crate) running: Mutex<BTreeMap<NodeId, SimulatedNode>>,
-    /// Removing a sender ends its process for ever.
+    /// The channel for injecting faults into each member's process. Removing a sender ends that process permanently.
     pub(crate) processes: Mutex<BTreeMap<NodeId, mpsc::Sender<ProcessFault>>>,
     rng: Mutex<StdRng>,
 }
 
-/// A fault of a process, which ends by itself.
+/// A fault that is injected into a member's process. The process recovers from it on its own.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum ProcessFault {
     Crash,
@@ -120,7 +121,7 @@ impl SimulationRunState {
         sleep(Duration::from_millis(self.draw(milliseconds)))
     }
 
-    /// Waits for the duration of a fault. No fault outlasts the fault phase.
+    /// Sleeps for the random duration of one fault, but not beyond the end of the fault phase.
     pub(crate) fn outage(&self) -> Sleep {
         let length = Duration::from_millis(self.draw(if self.one_in(2) { 1..200 } else { 200..2_000 }));
         sleep(length.min(FAULT_TIME.saturating_sub(self.began.elapsed())))

@@ -1,4 +1,4 @@
-//! Members over a fixture's transports, and the commands that they must hold.
+//! A test cluster that runs over a fixture's transports, and tracks the commands that every member must have.
 
 #![expect(clippy::panic, reason = "a check fails by panicking, as any test does")]
 
@@ -82,7 +82,7 @@ impl TestCluster {
         }
     }
 
-    /// Reads all commands and writes another at every member, and stops the group.
+    /// Checks that every member has all written commands and accepts a new one, and then stops the group.
     pub(crate) async fn finish(mut self) {
         for (id, node) in self.nodes.clone() {
             let is_whole = node.read(|texts| texts.all == self.written).await;
@@ -131,5 +131,5 @@ impl App for TextListApp {
     }
 }
 
-/// Long enough for a loaded machine.
+/// The timeout for each step of a test. It is long enough for a heavily loaded machine.
 pub(crate) const TEST_TIMEOUT: Duration = Duration::from_secs(60);

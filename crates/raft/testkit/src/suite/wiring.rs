@@ -1,4 +1,5 @@
-//! Cuts the links of any transport, and hands out the addresses that a fixture chooses at each start.
+//! Simulates cut links on top of any transport, and gives the members the new address that a fixture chooses whenever
+//! one starts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,7 +20,8 @@ pub(crate) struct TestLinks {
 }
 
 impl TestLinks {
-    /// Records a start or a stop. Nobody dials a stopped member, since another test may get its port.
+    /// Records that `node` has started, or has stopped if `started` is `None`, and updates its address at its peers.
+    /// They stop dialling a stopped member, since another test may get its port.
     pub(crate) fn set(&mut self, node: NodeId, started: Option<StartedTransport>) {
         self.started.remove(&node);
         self.started.extend(started.map(|started| (node, started)));

@@ -61,9 +61,9 @@ pub struct CarDecoder {
 /// Limits and leniency of a [`CarDecoder`]. The length of a file has no limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CarOptions {
-    /// The longest header in bytes. A root takes about 41 bytes.
+    /// The maximum header size in bytes. Each root takes about 41 bytes.
     pub header_bytes_max: usize,
-    /// The longest block in bytes.
+    /// The maximum block size in bytes.
     pub block_bytes_max: usize,
     /// How zeros after the last section are treated.
     pub padding: CarPadding,
@@ -72,10 +72,11 @@ pub struct CarOptions {
 /// How zeros after the last section are treated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum CarPadding {
-    /// They are an error, which is the specification's default.
+    /// Trailing zeros are an error, which is the specification's default.
     #[default]
     Refused,
-    /// They end the file, and only further zeros may follow. Filecoin pads files to a power of two.
+    /// A zero in place of a section's length ends the file, and only further zeros may follow. Filecoin pads files to a
+    /// power of two.
     Accepted,
 }
 
@@ -84,11 +85,11 @@ pub enum CarPadding {
 pub enum CarItem {
     /// The header, which comes first, and only once.
     Header(CarHeader),
-    /// A block, as the file has it.
+    /// A block as read from the file, not yet verified against its CID.
     Section(CarSection),
 }
 
-/// The beginning of a CAR file.
+/// The header of a CAR file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CarHeader {
     /// The version of the file.
@@ -111,7 +112,7 @@ pub enum CarVersion {
 pub struct CarSection {
     /// The CID that the file claims for the block.
     pub cid: Cid,
-    /// The bytes given by the file.
+    /// The block's bytes, as read from the file.
     pub bytes: Bytes,
     /// The offset of the section in the file.
     pub offset: u64,
@@ -122,7 +123,7 @@ pub struct CarSection {
 pub struct CarError {
     /// The byte offset in the file.
     pub offset: u64,
-    /// The problem and the remedy.
+    /// What is wrong with the file. Its message also suggests a fix.
     pub problem: CarProblem,
 }
 
@@ -152,15 +153,15 @@ pub enum CarProblem {
     /// A length is too large, or isn't in the shortest varint form.
     #[error("no valid length of {of}; the file is damaged or not a CAR file")]
     Length {
-        /// The part with the length.
+        /// The part of the file whose length prefix is invalid.
         of: CarPart,
     },
-    /// A header over the limit.
+    /// The header is larger than `header_bytes_max`.
     #[error(
         "a header of {bytes} bytes, over the limit of {bytes_max}; the file is not a CAR file, or has too many roots"
     )]
     HeaderTooLong {
-        /// The announced length.
+        /// The header length that the file declares.
         bytes: u64,
         /// The limit.
         bytes_max: usize,
@@ -174,7 +175,7 @@ pub enum CarProblem {
         /// The missing part.
         lacking: &'static str,
     },
-    /// A root that can't be verified here.
+    /// A root CID uses an unsupported hash function.
     #[error("the root {cid} has a hash function that isn't supported here; export another root")]
     ForeignRoot {
         /// The root.
@@ -189,15 +190,15 @@ pub enum CarProblem {
     /// The version 2 header gives an impossible range for the data, as in unfinished files.
     #[error("invalid data range ({size} bytes at byte {start}); the file was never finished, so export the file again")]
     Frame {
-        /// The announced start of the data.
+        /// The start offset of the data, as the header declares it.
         start: u64,
-        /// The announced length of the data.
+        /// The length of the data, as the header declares it.
         size: u64,
     },
-    /// A section over the limit.
+    /// A section is larger than `block_bytes_max` allows.
     #[error("a section of {bytes} bytes, over the limit of {bytes_max}; split the block, or raise the limit")]
     SectionTooLong {
-        /// The announced length.
+        /// The section length that the file declares.
         bytes: u64,
         /// The limit, including an allowance for the CID.
         bytes_max: usize,
@@ -208,10 +209,10 @@ pub enum CarProblem {
     /// A nonzero byte follows the padding.
     #[error("non-zero bytes after the padding; the file is damaged")]
     BehindPadding,
-    /// The caller ended the file before taking the last item.
+    /// The caller called `finish` while decoded items were still unread.
     #[error("unread items remain; read all items before finishing")]
     Unread,
-    /// A section's CID is rejected.
+    /// A section's CID is invalid or unsupported.
     #[error("the section's CID is invalid or unsupported; leave the block out, or use a common hash function for it")]
     Cid(#[source] ParseCidError),
 }
@@ -227,7 +228,7 @@ pub enum CarPart {
     Section,
     /// The bytes between the version 2 header and the data.
     Gap,
-    /// The data of version 2, between two sections.
+    /// The data payload of a CARv2 file, at a boundary between sections.
     Data,
 }
 
@@ -254,11 +255,11 @@ enum DecoderState {
         length: usize,
     },
     Padding,
-    /// After the data of version 2: the index, or any bytes.
+    /// Past the end of a CARv2 file's data. The index, or whatever else follows, is skipped.
     Behind,
 }
 
-/// The container in which a header appears.
+/// Whether a header is at the start of the file, or is the CARv1 header nested in a CARv2 file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum CarHeaderContainer {
     File,
@@ -332,7 +333,7 @@ impl CarDecoder {
         Err(CarError { offset: self.input.end(), problem: CarProblem::Truncated { inside } })
     }
 
-    /// The offset in the file after all read bytes.
+    /// The file offset of the next byte to decode.
     #[must_use]
     pub const fn offset(&self) -> u64 {
         self.input.offset()
@@ -461,7 +462,8 @@ impl CarDecoder {
 }
 
 impl Default for CarOptions {
-    /// A header of 1 MiB, blocks of 2 MiB (the most that bitswap and trustless gateways take), no padding.
+    /// Accepts a header of up to 1 MiB and blocks of up to 2 MiB (the limit of Bitswap and trustless gateways), and
+    /// rejects padding.
     fn default() -> Self {
         Self { header_bytes_max: 1 << 20, block_bytes_max: 2 << 20, padding: CarPadding::Refused }
     }
@@ -506,7 +508,7 @@ fn read_header(bytes: &[u8]) -> Result<DecodedHeader, CarProblem> {
     Ok(DecodedHeader::V1 { roots: roots.iter().map(root).collect::<Result<_, _>>()? })
 }
 
-/// A CID at the start of a section, followed by the block's bytes.
+/// The CID at the start of a section, and its encoded length. The block's bytes follow it.
 struct CidPrefix {
     cid: Cid,
     length: usize,
@@ -523,8 +525,9 @@ fn little_endian(bytes: &[u8], start: usize) -> u64 {
     number.iter().rev().fold(0, |number, byte| number << 8 | u64::from(*byte))
 }
 
-/// Characteristics of 16 bytes, then the data's start, the data's length and the index's start.
+/// The size of the CARv2 header in bytes: a 16-byte characteristics field, then the data offset, data size and index
+/// offset.
 const FRAME_BYTES: usize = 40;
 
-/// The limit of the multiformats specification.
+/// The maximum length of a varint in bytes, according to the multiformats specification.
 const VARINT_BYTES_MAX: u32 = 9;

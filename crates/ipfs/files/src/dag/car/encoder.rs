@@ -6,15 +6,15 @@ use bytes::Bytes;
 use crate::dag::dag_cbor;
 use crate::dag::value::{Map, Value};
 
-/// Writes a CAR file of version 1. The caller keeps the pieces in their order; [`CarDecoder`](super::CarDecoder) has an
-/// example.
+/// Writes a CAR file of version 1. The caller must write out the returned byte buffers in order;
+/// [`CarDecoder`](super::CarDecoder) has an example.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CarEncoder {
     offset: u64,
 }
 
 impl CarEncoder {
-    /// Begins a file with `roots`. The bytes are the header.
+    /// Starts a file with `roots`, and returns the encoder and the encoded header.
     ///
     /// Most readers expect at least one root.
     #[must_use]
@@ -29,9 +29,10 @@ impl CarEncoder {
         (Self { offset: bytes.len() as u64 }, bytes.into())
     }
 
-    /// Adds a block: the first piece has length and CID, the second one is `block` itself, without a copy.
+    /// Encodes a block as two buffers: the length prefix with the CID, and then `block` itself, which isn't copied.
     ///
-    /// The encoder doesn't hash: `block` comes from a [`Block`](blockraft_blocks::Block) named by `cid`.
+    /// The encoder doesn't verify the hash: `block` must be the bytes of the [`Block`](blockraft_blocks::Block) that
+    /// `cid` identifies.
     #[must_use]
     pub fn section(&mut self, cid: &Cid, block: Bytes) -> [Bytes; 2] {
         let cid = cid.to_bytes();

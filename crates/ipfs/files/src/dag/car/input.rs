@@ -31,7 +31,8 @@ impl InputBuffer {
         self.offset + (self.begun.len() + waiting) as u64
     }
 
-    /// The next `length` bytes, or `None` until the last byte arrives: a slice of a piece, or a copy across pieces.
+    /// Consumes the next `length` bytes; `None` until all of them have arrived. Copies them only if they span several
+    /// input pieces.
     pub(super) fn take(&mut self, length: usize) -> Option<Bytes> {
         if self.begun.is_empty() {
             match self.pieces.front_mut() {
@@ -54,7 +55,8 @@ impl InputBuffer {
                 self.pieces.pop_front();
             }
             if self.begun.is_empty() {
-                // The decoder's limits cap this allocation, even if the announced bytes never arrive.
+                // The decoder has checked `length` against its limits, so a false length in the file can't cause a huge
+                // allocation.
                 self.begun.reserve(length);
             }
             self.begun.extend_from_slice(&part);
@@ -63,12 +65,12 @@ impl InputBuffer {
         Some(self.begun.split().freeze())
     }
 
-    /// A single byte.
+    /// Consumes the next byte, if one has arrived.
     pub(super) fn take_byte(&mut self) -> Option<u8> {
         self.take(1)?.first().copied()
     }
 
-    /// At most `length` contiguous bytes, without a copy, or `None` until a byte arrives.
+    /// Consumes up to `length` bytes of the first input piece without copying; `None` if no bytes are buffered.
     pub(super) fn take_some(&mut self, length: u64) -> Option<Bytes> {
         let piece = self.pieces.front()?.len();
         self.take(usize::try_from(length).unwrap_or(usize::MAX).min(piece))

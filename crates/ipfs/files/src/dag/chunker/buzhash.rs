@@ -1,4 +1,4 @@
-//! Cuts by a cyclic polynomial hash of the last 32 bytes.
+//! The buzhash chunker, which finds chunk boundaries with a cyclic polynomial hash of the last 32 bytes.
 
 use std::ops::RangeInclusive;
 
@@ -12,7 +12,8 @@ pub(super) fn first_cut(bytes: &[u8], from: usize) -> Option<usize> {
         if hash & MASK == 0 {
             break;
         }
-        // After 32 rotations the word of the oldest byte is back in place.
+        // After 32 rotations the oldest byte's word is back in its original position, so XORing it again removes it
+        // from the hash.
         hash = hash.rotate_left(1) ^ word(*old) ^ word(*new);
         length += 1;
     }
@@ -30,8 +31,8 @@ const MASK: u32 = (1 << 17) - 1;
 
 const WINDOW_BYTES: usize = 32;
 
-/// A random word for each byte. Equal CIDs need Kubo's numbers, which are those of `chunker/buzhash.go` in
-/// github.com/ipfs/boxo (Protocol Labs; MIT or Apache-2.0).
+/// A random 32-bit word for each byte value. To produce the same CIDs as Kubo, these must be the numbers from
+/// `chunker/buzhash.go` in github.com/ipfs/boxo (Protocol Labs; MIT or Apache-2.0).
 #[rustfmt::skip]
 static WORDS: [u32; 256] = [
     0x6236_e7d5, 0x1027_9b0b, 0x7281_8182, 0xdc52_6514, 0x2fd4_1e3d, 0x777e_f8c8, 0x83ee_5285, 0x2c8f_3637,

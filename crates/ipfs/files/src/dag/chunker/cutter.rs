@@ -8,14 +8,14 @@ use bytes::{Buf, Bytes};
 use crate::dag::chunker::buzhash;
 use crate::dag::chunker::rabin::RabinParameters;
 
-/// Where a file is cut into leaves.
+/// The algorithm that splits a file into leaf blocks.
 ///
 /// `Buzhash` and `Rabin` cut by content. So an insertion changes only the chunks around it, and versions of a file share
 /// their other blocks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum Chunker {
-    /// After every `chunk_bytes` of the profile.
+    /// Fixed-size chunks of the profile's `chunk_bytes`.
     #[default]
     Fixed,
     /// Kubo's `buzhash`: chunks of 128 to 512 KiB.
@@ -25,7 +25,7 @@ pub enum Chunker {
 }
 
 impl Chunker {
-    /// The lengths of all chunks but the last.
+    /// The range of possible chunk lengths in bytes. A file's last chunk may be shorter.
     pub(crate) const fn lengths(&self, fixed_bytes: usize) -> RangeInclusive<usize> {
         match self {
             Self::Fixed => fixed_bytes..=fixed_bytes,
@@ -35,7 +35,7 @@ impl Chunker {
     }
 }
 
-/// Holds the bytes after the last cut.
+/// Splits input into chunks, and buffers the bytes after the last chunk boundary.
 #[derive(Clone, Debug)]
 pub(crate) struct ChunkSplitter {
     chunker: Chunker,
@@ -49,7 +49,8 @@ impl ChunkSplitter {
         Self { chunker, fixed_bytes: if fixed_bytes == 0 { 1 } else { fixed_bytes }, partial: Vec::new() }
     }
 
-    /// Takes bytes from the front of `piece` up to the end of a chunk. `None` means that all of `piece` is taken.
+    /// Consumes bytes from the front of `piece`, and returns the next complete chunk. Returns `None` if `piece` runs
+    /// out first.
     pub(crate) fn next(&mut self, piece: &mut Bytes) -> Option<Bytes> {
         match self.chunker {
             Chunker::Fixed => self.next_fixed(piece),
@@ -81,7 +82,7 @@ impl ChunkSplitter {
         let (min, max) = self.chunker.lengths(self.fixed_bytes).into_inner();
         while !piece.is_empty() {
             let seen = self.partial.len();
-            // Copying bytes after the cut is wasted work, so a step is no longer than a chunk.
+            // Bytes copied past the next boundary are wasted work, so copy at most one minimum chunk length at a time.
             let step = piece.len().min(min).min(max - seen);
             self.partial.extend_from_slice(&piece.slice(..step));
             let is_full = self.partial.len() == max;

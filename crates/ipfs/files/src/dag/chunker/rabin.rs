@@ -1,8 +1,9 @@
-//! Cuts by a Rabin fingerprint: the last 16 bytes as a polynomial over GF(2), modulo a fixed polynomial.
+//! The Rabin chunker, which finds chunk boundaries with a Rabin fingerprint: the last 16 bytes as a polynomial over
+//! GF(2), modulo a fixed polynomial.
 
 use std::ops::RangeInclusive;
 
-/// The lengths of the chunks of `rabin`.
+/// The chunk size parameters of the `rabin` chunker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct RabinParameters {
     min: usize,
@@ -12,9 +13,10 @@ pub struct RabinParameters {
 }
 
 impl RabinParameters {
-    /// Lengths in bytes; `None` unless 16 ≤ `min` < `average` < `max`.
+    /// Creates parameters from chunk lengths in bytes; `None` unless 16 ≤ `min` < `average` < `max`.
     ///
-    /// As in Kubo, `average` is rounded down to a power of two, and is the mean distance of the cuts after `min`.
+    /// As in Kubo, `average` is rounded down to a power of two, and is the mean number of bytes from `min` to the next
+    /// chunk boundary.
     #[must_use]
     pub const fn new(min: usize, average: usize, max: usize) -> Option<Self> {
         if min >= WINDOW_BYTES && average > min && average < max {
@@ -45,7 +47,7 @@ impl RabinParameters {
     }
 }
 
-/// The fingerprint with one more byte.
+/// Returns the fingerprint `print` with `byte` appended to its input.
 fn append(print: u64, byte: u8) -> u64 {
     (print << 8 | u64::from(byte))
         ^ lookup(&OVERFLOW, (print >> (DEGREE - 8)) as u8)
@@ -77,7 +79,7 @@ const fn remainders(power: u32) -> [u64; 256] {
 /// The contribution of the window's oldest byte to the fingerprint.
 static OLDEST: [u64; 256] = remainders(8 * (WINDOW_BYTES as u32 - 1));
 
-/// The remainder of the byte that a shift pushes beyond the degree.
+/// For each byte that a shift pushes past the polynomial's degree, its remainder modulo the polynomial.
 static OVERFLOW: [u64; 256] = remainders(DEGREE);
 
 /// The polynomial of all IPFS implementations, from `chunker/rabin.go` of github.com/ipfs/boxo.

@@ -44,7 +44,7 @@ pub struct BuiltUnixFsNode {
     pub blocks: Vec<BlockWithCid>,
     /// The root.
     pub cid: Cid,
-    /// Bytes of all blocks, with the blocks of the entries.
+    /// The total size in bytes of all blocks in the DAG, including those of the directory's entries.
     pub total_size: u64,
 }
 
@@ -55,7 +55,7 @@ pub enum BuildDirectoryError {
     /// Two names have the same 64-bit hash, which in practice happens only on purpose.
     #[error("{:?} has the hash of another name in the directory", String::from_utf8_lossy(name))]
     EqualHashes {
-        /// A name with the hash.
+        /// One of the colliding names.
         name: Bytes,
     },
 }
@@ -73,14 +73,14 @@ impl DirectoryBuilder {
         Self { unixfs_options, metadata: Metadata::NONE, entries: BTreeMap::new() }
     }
 
-    /// Stores a mode and a time in the root.
+    /// Stores a mode and a modification time in the directory's root block.
     #[must_use]
     pub const fn with_metadata(mut self, metadata: Metadata) -> Self {
         self.metadata = metadata;
         self
     }
 
-    /// Adds an entry, and returns the earlier entry of that name.
+    /// Adds an entry, and returns the entry with the same name that it replaces, if any.
     ///
     /// # Errors
     ///
@@ -94,19 +94,19 @@ impl DirectoryBuilder {
         Ok(earlier.map(|(cid, total_size)| Entry { name, cid, total_size }))
     }
 
-    /// Makes the blocks: one, or a trie of shards for a directory above a limit of the options.
+    /// Builds the directory: a single block, or a HAMT of shards if it exceeds the size or link limit in the options.
     ///
     /// # Errors
     ///
-    /// [`BuildDirectoryError`] for names made to collide.
+    /// [`BuildDirectoryError`] if two names have the same HAMT hash.
     pub fn finish(self) -> Result<BuiltUnixFsNode, BuildDirectoryError> {
         let Self { unixfs_options, metadata, entries } = self;
         let profile = unixfs_options.profile;
         let has_few = unixfs_options.directory_links_max.is_none_or(|links_max| entries.len() <= links_max);
         let names_and_cids = |(name, (cid, _)): (&Bytes, &(Cid, u64))| name.len() + cid.to_bytes().len();
         let measure: usize = entries.iter().map(names_and_cids).sum();
-        // Names and CIDs are part of the block, so if they alone exceed the limit, the directory is sharded under
-        // either measure.
+        // The block contains all names and CIDs. If they alone exceed the limit, either `DirectorySizeMethod` leads to
+        // sharding, so don't encode a single block.
         if has_few && measure <= profile.directory_bytes_max {
             let link = |(name, (cid, size)): (&Bytes, &(Cid, u64))| PbLink {
                 name: Some(name.clone()),

@@ -14,9 +14,11 @@ use crate::dag::step::{Step, WantedBlock};
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 use crate::dag::unixfs_options::UnixFsOptions;
 
-/// Sets or removes an entry. The result is what [`DirectoryBuilder`] makes of the new entries.
+/// Sets or removes one entry of a directory. The result is the same as building the new entries with
+/// [`DirectoryBuilder`].
 ///
-/// A sharded directory keeps its number of buckets, and becomes plain only by a removal. The mode and the time stay.
+/// A sharded directory keeps its number of buckets, and only a removal can turn it back into a single block. The mode
+/// and modification time are preserved.
 ///
 /// ```
 /// use blockraft_files::dag::directory::{DirectoryBuilder, DirectoryEdit};
@@ -37,14 +39,15 @@ pub struct DirectoryEdit {
     directory: Cid,
     unixfs_options: UnixFsOptions,
     name: Bytes,
-    /// `None` for a removal.
+    /// The entry to set; `None` to remove the entry instead.
     entry: Option<Entry>,
     metadata: Metadata,
-    /// The shards from the root down towards the name.
+    /// The HAMT shards read so far on the path from the root to the bucket for `name`.
     way: Vec<Shard>,
-    /// The next node on the path; `None` at its end.
+    /// The next directory block to read on the path to `name`; `None` once the whole path has been read.
     next: Option<(WantedBlock, ShardPosition)>,
-    /// After a removal: the remaining entries so far with their measure, as long as one block can hold them.
+    /// Used on removal to check whether a sharded directory now fits in one block: its listing, the remaining entries
+    /// found so far, and their size. Reset to `None` once they exceed the limit.
     rest: Option<(Listing, Vec<Entry>, usize)>,
 }
 
@@ -96,11 +99,11 @@ impl DirectoryEdit {
         }
     }
 
-    /// The new blocks, or a request for blocks.
+    /// Advances the edit. Returns the new directory blocks, or a request for the blocks that must be read first.
     ///
     /// # Errors
     ///
-    /// [`EditDirectoryError`] at the first bad node.
+    /// [`EditDirectoryError`] at the first invalid node.
     pub fn step(&mut self) -> Result<Step<BuiltUnixFsNode>, EditDirectoryError> {
         if self.entry.is_some() && !is_safe_name(&self.name) {
             return Err(UnsafeName { name: self.name.clone() }.into());
@@ -117,7 +120,7 @@ impl DirectoryEdit {
                 self.metadata = metadata;
             }
             match opened {
-                // If a name is repeated, the first entry counts.
+                // Add the links in reverse, so that the first entry with a duplicated name overwrites the later ones.
                 DecodedDirectory::Plain(links) => {
                     return self.anew(links.into_iter().rev().map(entry)).map(Step::Ready);
                 }
@@ -155,16 +158,17 @@ impl DirectoryEdit {
         }
     }
 
-    /// Estimates the directory's size, because counting would read many shards. Hashes spread the entries evenly, so
-    /// the second shard on the path is a fair sample.
+    /// Whether the directory is certainly too large for one block. Estimates its size, because an exact count would
+    /// read many shards. Hashing spreads the entries evenly, so the second shard on the path is a fair sample.
     fn is_surely_large(&self) -> bool {
         let [root, sample, ..] = self.way.as_slice() else { return false };
         let measure: usize = sample.slots().map(measure_of).sum();
         measure.saturating_mul(root.slots().count()) / MARGIN > self.unixfs_options.profile.directory_bytes_max
     }
 
-    /// Copies the links with the change in one pass, which saves collecting, sorting and measuring them. `None` unless they
-    /// are as the builder would leave them, and the directory surely stays plain.
+    /// Fast path for an unsharded directory: copies its links and applies the edit in one pass, without collecting and
+    /// sorting them. Returns `None` unless the links are in the builder's canonical form and the result certainly fits
+    /// in one block.
     fn copy_plain(&self, old: &[u8], metadata: Metadata) -> Option<BuiltUnixFsNode> {
         let mut writer = NodeWriter::with_capacity(old.len() + self.name.len() + SPARE_BYTES);
         let mut links = 0;
@@ -191,7 +195,8 @@ impl DirectoryEdit {
             push(&new.cid.to_bytes(), &new.name, new.total_size);
         }
         let bytes = writer.finish(Some(&metadata.onto(UnixFs::new(UnixFsKind::Directory)).encode()));
-        // No measure of a directory exceeds the length of its block.
+        // Neither `DirectorySizeMethod` gives more than the block's length, so a block within the limit never needs
+        // sharding.
         let fits = bytes.len() <= self.unixfs_options.profile.directory_bytes_max
             && self.unixfs_options.directory_links_max.is_none_or(|links_max| links <= links_max);
         (visited.is_ok() && is_usual && fits).then(|| BuiltUnixFsNode::single(&self.unixfs_options, bytes, below))
@@ -225,11 +230,12 @@ fn measure_of(entry: &Entry) -> usize {
     entry.name.len() + entry.cid.to_bytes().len()
 }
 
-/// The factor by which the estimated size must exceed the limit of a plain directory.
+/// The factor by which a directory's estimated size must exceed the sharding threshold for `is_surely_large` to be
+/// true.
 const MARGIN: usize = 4;
 
-/// The maximum number of blocks of a request.
+/// The maximum number of blocks requested at a time.
 const BLOCKS_AHEAD: usize = 16;
 
-/// Space for a new link without its name.
+/// The buffer capacity in bytes to reserve for a new link, not counting its name.
 const SPARE_BYTES: usize = 96;

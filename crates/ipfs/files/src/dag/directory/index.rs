@@ -9,41 +9,44 @@ use crate::dag::hamt::{ShardPosition, hash};
 use crate::dag::metadata::Metadata;
 use crate::dag::node::ReadNodeError;
 
-/// The links of a plain directory or of one shard. Finds what a [`DirectoryLookup`](crate::dag::directory::DirectoryLookup) finds.
+/// A lookup index over the links of an unsharded directory or of one HAMT shard. Gives the same results as a
+/// [`DirectoryLookup`](crate::dag::directory::DirectoryLookup).
 ///
 /// An index shares no memory with its block.
 #[derive(Debug)]
 pub struct DirectoryIndex {
-    /// The name and then the CID of each link.
+    /// The name and CID of every link, concatenated.
     bytes: Vec<u8>,
     /// Sorted by bucket and name. Equal names keep the order of the block.
     links: Vec<LinkOffsets>,
-    /// A shard's position in the trie, and its number of hash bits.
+    /// For a HAMT shard, its position in the trie and the number of hash bits that select a bucket. `None` for an
+    /// unsharded directory.
     shard: Option<(ShardPosition, u32)>,
     metadata: Metadata,
     block_bytes: usize,
 }
 
-/// A block in its role in a directory. Whether a shard is valid depends on its position in the trie.
+/// Identifies a directory block by its CID and its position in the HAMT. Whether a shard is valid depends on that
+/// position.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct DirectoryNode {
     cid: Cid,
     position: ShardPosition,
 }
 
-/// Where a name leads from one block.
+/// The result of looking up a name in one directory block.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LinkTarget {
-    /// To the entry with that name.
+    /// The CID of the entry with that name.
     Entry(Cid),
-    /// To a shard that may have the name.
+    /// A child shard in which the lookup must continue.
     Shard(DirectoryNode),
 }
 
 /// Offsets into [`DirectoryIndex::bytes`].
 #[derive(Clone, Copy, Debug)]
 struct LinkOffsets {
-    /// Zero in a plain directory.
+    /// The link's HAMT bucket; zero in an unsharded directory.
     bucket: u32,
     name_from: u32,
     cid_from: u32,
@@ -55,7 +58,7 @@ impl DirectoryIndex {
     ///
     /// # Errors
     ///
-    /// [`ReadDirectoryError`] if the block is not valid in that role.
+    /// [`ReadDirectoryError`] if the block is not a valid directory or shard at `node`'s position.
     pub fn decode(node: &DirectoryNode, block: &Bytes) -> Result<Self, ReadDirectoryError> {
         let DirectoryNode { cid, position } = node;
         let (shard, metadata) = match plain_metadata(cid, block, *position) {
@@ -89,7 +92,8 @@ impl DirectoryIndex {
         Ok(Self { bytes, links, shard, metadata, block_bytes: block.len() })
     }
 
-    /// Where `name` leads; `None` if the directory has no such entry.
+    /// Looks up `name`, and returns its entry or the child shard to search next; `None` if the directory has no such
+    /// entry.
     #[must_use]
     pub fn find(&self, name: &[u8]) -> Option<LinkTarget> {
         let first = match self.shard {

@@ -57,15 +57,15 @@ enum DirectoryListingItem {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ReadDirectoryError {
-    /// No UnixFS node.
+    /// A block isn't a valid UnixFS node.
     #[error(transparent)]
     Node(#[from] ReadNodeError),
-    /// A file, symlink or other kind.
+    /// The node is a file, a symlink or another kind that isn't a directory.
     #[error("{cid} is not a directory: {kind:?}")]
     Kind {
         /// The block.
         cid: Cid,
-        /// The kind.
+        /// The node's actual kind.
         kind: UnixFsKind,
     },
     /// A shard with entries in wrong buckets, or with parameters unknown to IPFS.
@@ -88,7 +88,8 @@ impl DirectoryLookup {
         self.node.give(block);
     }
 
-    /// The entry, a request for the next block, or `None` for an absent name.
+    /// Advances the lookup. Returns the entry, a request for the next block, or `None` if the name isn't in the
+    /// directory.
     ///
     /// # Errors
     ///
@@ -116,7 +117,7 @@ impl DirectoryLookup {
         }
     }
 
-    /// Checks all links, but keeps only the first with the name.
+    /// Validates all links of an unsharded directory, and returns the first with the wanted name.
     fn find_plain(&self, bytes: &Bytes) -> Result<Option<Entry>, ReadDirectoryError> {
         let mut found = None;
         let visited = visit_links(bytes, |link| {
@@ -139,7 +140,7 @@ impl Listing {
         }
     }
 
-    /// Asks for up to `blocks` at a time, and holds as many in memory per level of the tree.
+    /// Requests up to `blocks` blocks at a time. That many may be buffered per level of the tree.
     #[must_use]
     pub fn with_blocks_ahead(mut self, blocks: usize) -> Self {
         self.blocks_ahead = blocks.max(1);
@@ -235,7 +236,8 @@ impl DecodedDirectory {
     }
 }
 
-/// The metadata of a node that [opens](DecodedDirectory::open) as a plain directory if it is valid dag-pb. Decodes no link.
+/// Returns the metadata of a node that would [open](DecodedDirectory::open) as an unsharded directory, and `None` for
+/// any other node. Doesn't decode or validate the links.
 pub(super) fn plain_metadata(cid: &Cid, bytes: &Bytes, position: ShardPosition) -> Option<Metadata> {
     if position != ShardPosition::ROOT || cid.codec() != Codec::DAG_PB {
         return None;

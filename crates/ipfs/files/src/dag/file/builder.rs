@@ -15,8 +15,8 @@ use crate::dag::unixfs_options::{DagLayout, UnixFsOptions};
 
 /// Makes the blocks of a file while the bytes arrive.
 ///
-/// Children come before their parents. Memory holds a batch of chunks, and the links of an unfinished node per level of
-/// the tree.
+/// Child blocks are returned before their parents. The builder buffers only one batch of chunks, and the links of one
+/// unfinished node per tree level.
 ///
 /// ```
 /// use blockraft_files::dag::file::FileBuilder;
@@ -48,9 +48,10 @@ pub struct BuiltFile {
     pub blocks: Vec<BlockWithCid>,
     /// The root.
     pub cid: Cid,
-    /// Bytes of the file.
+    /// The file's length in bytes.
     pub file_size: u64,
-    /// Bytes of all blocks, with repeated blocks counted again: the size in a directory's link.
+    /// The total size in bytes of the file's blocks, counting a repeated block each time. A directory's link to the
+    /// file stores this size.
     pub total_size: u64,
 }
 
@@ -90,16 +91,16 @@ impl FileBuilder {
         }
     }
 
-    /// Stores a mode and a time in the root, which is then a dag-pb node even under raw leaves. As in Kubo, the mode 0 is
-    /// left out. Call it before the first `push`.
+    /// Stores a mode and a modification time in the root, which is then a dag-pb node even if raw leaves are enabled.
+    /// As in Kubo, the mode 0 is left out. Call it before the first `push`.
     #[must_use]
     pub fn with_metadata(mut self, metadata: Metadata) -> Self {
         self.metadata = Metadata::new(metadata.mode.filter(|mode| *mode != 0), metadata.modified);
         self
     }
 
-    /// Hashes `chunks` at a time. With 8 or more, hashing is much faster, since the CPU hashes several blocks in
-    /// parallel. Memory grows by as many chunks.
+    /// Sets the number of chunks that are hashed together. With 8 or more, hashing is much faster, since the CPU hashes
+    /// several blocks in parallel. The builder buffers that many chunks in memory.
     #[must_use]
     pub fn with_batches_of(mut self, chunks: usize) -> Self {
         self.chunks_per_batch = chunks;
@@ -108,7 +109,7 @@ impl FileBuilder {
 
     /// Takes the next bytes of the file, and returns the blocks finished so far.
     ///
-    /// Whole chunks of a fixed length inside of `piece` are not copied: the blocks share the memory of `piece`.
+    /// Fixed-size chunks that are entirely within `piece` are not copied: the blocks share the memory of `piece`.
     pub fn push(&mut self, piece: impl Into<Bytes>) -> Vec<BlockWithCid> {
         let mut piece = piece.into();
         let mut blocks = Vec::new();
@@ -140,7 +141,7 @@ impl FileBuilder {
         blocks
     }
 
-    /// Ends the file. A file without bytes is a single block.
+    /// Finishes the file, and returns its remaining blocks and root. An empty file is a single block.
     #[must_use]
     pub fn finish(mut self) -> BuiltFile {
         let mut blocks = Vec::new();
@@ -163,7 +164,7 @@ impl FileBuilder {
         BuiltFile { blocks, cid, file_size, total_size }
     }
 
-    /// Whether the file is a single chunk so far, whose leaf would get the metadata.
+    /// Whether the file has only one chunk so far, so that its leaf may become the root and have to store the metadata.
     fn may_be_root_with_metadata(&self) -> bool {
         let is_alone = self.batch.len() == 1 && self.tree.is_empty();
         is_alone && self.unixfs_options.layout == DagLayout::Balanced && !self.metadata.is_empty()
@@ -212,7 +213,8 @@ impl BuiltFile {
     }
 }
 
-/// A dag-pb leaf as written by kubo: of the kind `Raw` only in a trickle tree, and without data when empty.
+/// Encodes a chunk as a dag-pb leaf, as Kubo does: its kind is `Raw` in the trickle layout and `File` otherwise, and an
+/// empty chunk has no data field.
 fn wrapped_leaf(chunk: Bytes, layout: DagLayout, metadata: Metadata) -> Vec<u8> {
     let kind = match layout {
         DagLayout::Balanced => UnixFsKind::File,

@@ -12,8 +12,8 @@ use crate::dag::unixfs::UnixFsKind;
 
 /// Reads a range of a file. The caller fetches blocks, the reader checks and orders their bytes.
 ///
-/// Blocks outside of the range are never needed. Every node has to hold as many bytes as announced by the parent, so a
-/// reader never returns bytes from the wrong offset.
+/// Blocks outside of the range are never needed. Every node must contain as many file bytes as its parent declares, so
+/// a reader never returns bytes from the wrong offset.
 ///
 /// ```
 /// use blockraft_files::dag::file::{FileBuilder, FileReader};
@@ -45,9 +45,9 @@ use crate::dag::unixfs::UnixFsKind;
 #[derive(Clone, Debug)]
 pub struct FileReader {
     range: Range<u64>,
-    /// Known once the root has been read.
+    /// The file's length in bytes; `None` until the root has been read.
     file_size: Option<u64>,
-    /// Nodes with bytes of the range, the next on top.
+    /// The unread DAG nodes that overlap the requested range, with the next one on top.
     stack: Vec<FilePart>,
     blocks_ahead: usize,
     /// The total size of the supplied blocks on the stack.
@@ -60,7 +60,7 @@ struct FilePart {
     node: WantedBlock,
     /// Offset of the node's first byte in the file.
     start: u64,
-    /// The size announced by the parent.
+    /// The number of file bytes that the parent declares for this node; `None` for the root.
     size: Option<u64>,
     depth: usize,
 }
@@ -72,12 +72,12 @@ pub enum ReadFileError {
     /// Neither a raw block nor a UnixFS node.
     #[error(transparent)]
     Node(#[from] ReadNodeError),
-    /// A directory, symlink or other kind.
+    /// The node is a directory, a symlink or another kind that isn't a file.
     #[error("{cid} is not a file: {kind:?}")]
     Kind {
         /// The block.
         cid: Cid,
-        /// The kind.
+        /// The node's actual kind.
         kind: UnixFsKind,
     },
     /// A declared size contradicts the actual bytes, or another declared size.
@@ -93,7 +93,7 @@ pub enum ReadFileError {
         cid: Cid,
         /// The number of links.
         links: usize,
-        /// The number of entries.
+        /// The number of entries in `blocksizes`.
         sizes: usize,
     },
     /// A link to a part of the file has a name, which the specification forbids.
@@ -102,7 +102,7 @@ pub enum ReadFileError {
         /// The block.
         cid: Cid,
     },
-    /// Deeper than [`DEPTH_MAX`], or more links at a time than [`LINKS_MAX`].
+    /// The DAG is deeper than [`DEPTH_MAX`], or more than [`LINKS_MAX`] links are pending at once.
     #[error("{cid} exceeds the limits of a file's DAG: {DEPTH_MAX} levels, {LINKS_MAX} pending links")]
     TooLarge {
         /// The block.
@@ -118,14 +118,14 @@ impl FileReader {
         Self { range, file_size: None, stack: vec![root], blocks_ahead: 1, given_bytes: 0 }
     }
 
-    /// Asks for up to `blocks` at a time, and holds as many in memory per level of the tree.
+    /// Requests up to `blocks` blocks at a time. That many may be buffered per level of the tree.
     #[must_use]
     pub fn with_blocks_ahead(mut self, blocks: usize) -> Self {
         self.blocks_ahead = blocks.max(1);
         self
     }
 
-    /// Bytes of the whole file, known after the root.
+    /// The file's length in bytes; `None` until the root has been read.
     #[must_use]
     pub const fn file_size(&self) -> Option<u64> {
         self.file_size
@@ -146,7 +146,8 @@ impl FileReader {
         self.given_bytes + self.stack.len() * size_of::<FilePart>()
     }
 
-    /// The file bytes below a block of the last request, as its parent declares them. `None` for the root.
+    /// Returns the number of file bytes that the parent declares for `cid`, one of the blocks last requested. `None`
+    /// for the root.
     #[must_use]
     pub(crate) fn declared_size(&self, cid: &Cid) -> Option<u64> {
         self.stack.iter().rev().take(self.blocks_ahead).find(|part| part.node.cid() == cid)?.size
@@ -179,7 +180,8 @@ impl FileReader {
         Ok(Step::Ready(None))
     }
 
-    /// The known blocks of the range after those of the last request, in the order of their use.
+    /// Returns the blocks that will be needed after those last requested, in reading order, as far as their CIDs are
+    /// known yet.
     pub fn upcoming(&self) -> impl Iterator<Item = &Cid> {
         let later = self.stack.iter().rev().skip(self.blocks_ahead);
         later.filter(|part| part.node.bytes().is_none()).map(|part| part.node.cid())
@@ -196,7 +198,8 @@ impl FileReader {
         cids
     }
 
-    /// Reads a node, puts the children on the stack, and returns the node's own bytes: the bytes in front of the children.
+    /// Decodes and validates a node, pushes its children onto the stack, and returns the file data stored in the node
+    /// itself, which precedes the children's data.
     fn open(&mut self, part: &FilePart, bytes: &Bytes) -> Result<Bytes, ReadFileError> {
         let cid = || part.node.cid().clone();
         let lie = || ReadFileError::Size { cid: cid() };
@@ -216,7 +219,7 @@ impl FileReader {
         if message.file_size.unwrap_or(0) != size {
             return Err(lie());
         }
-        // The specification's rule: parts of a file have no names.
+        // The UnixFS specification forbids named links in a file's DAG.
         if links.iter().any(|link| link.name.as_ref().is_some_and(|name| !name.is_empty())) {
             return Err(ReadFileError::Name { cid: cid() });
         }
@@ -226,7 +229,7 @@ impl FileReader {
         let below = self.stack.len();
         for (link, size) in links.into_iter().zip(message.block_sizes) {
             let end = start.checked_add(size).ok_or_else(lie)?;
-            // Children without bytes are skipped too: a small DAG of empty nodes can have 2^60 paths.
+            // Skip children outside the range, and also empty ones: a small DAG of empty nodes can have 2^60 paths.
             if start.max(self.range.start) < end.min(self.range.end) {
                 let depth = part.depth + 1;
                 self.stack.push(FilePart { node: WantedBlock::new(link.cid), start, size: Some(size), depth });

@@ -1,4 +1,4 @@
-//! The nodes above the leaves of a file, in either layout.
+//! Builds the inner nodes of a file's DAG, in the balanced or trickle layout.
 
 use blockraft_blocks::Cid;
 use bytes::Bytes;
@@ -9,9 +9,10 @@ use crate::dag::profile::BlockWithCid;
 use crate::dag::unixfs::{UnixFs, UnixFsKind};
 use crate::dag::unixfs_options::{DagLayout, UnixFsOptions};
 
-/// The unfinished nodes, from the root to the parent of the last leaf.
+/// The unfinished nodes of a file's DAG, from the root to the parent of the last leaf.
 ///
-/// With metadata, a full node is finished only when another leaf arrives. Until then it may be the root.
+/// If the file has metadata, a full node is finished only when another leaf arrives, because until then it may be the
+/// root, which stores the metadata.
 #[derive(Clone, Debug)]
 pub(super) struct PartialFileTree {
     path: Vec<UnfinishedFileNode>,
@@ -24,7 +25,7 @@ struct UnfinishedFileNode {
     children: Vec<ChildLink>,
 }
 
-/// A node as described in the parent.
+/// A child's CID and sizes, as recorded in its parent node.
 #[derive(Clone, Debug)]
 pub(super) struct ChildLink {
     pub(super) cid: Cid,
@@ -59,10 +60,11 @@ impl PartialFileTree {
         self.path.push(node);
     }
 
-    /// Finishes the nodes that can't take another leaf. None of them gets the metadata.
+    /// Finishes the nodes that can't take another leaf. They are encoded without the file's metadata, which only the
+    /// final root stores.
     pub(super) fn finish_full_nodes(&mut self, unixfs_options: &UnixFsOptions, blocks: &mut Vec<BlockWithCid>) {
         while let Some(node) = self.path.pop_if(|node| node.next_height(unixfs_options).is_none()) {
-            // A full root becomes the first child of a higher one.
+            // If the full node is the root, create a new root above it.
             let mut parent = self.path.pop().unwrap_or_else(|| UnfinishedFileNode::new(node.height.saturating_add(1)));
             parent.children.push(node.finish(unixfs_options, Metadata::NONE, blocks));
             self.path.push(parent);
@@ -93,7 +95,7 @@ impl UnfinishedFileNode {
         Self { height, children: Vec::new() }
     }
 
-    /// The parent of the first leaf. In a trickle tree it stays the root.
+    /// Creates the parent of the first leaf. In the trickle layout, this node remains the root.
     const fn first(layout: DagLayout) -> Self {
         match layout {
             DagLayout::Balanced => Self::new(1),
@@ -129,12 +131,12 @@ impl UnfinishedFileNode {
 }
 
 impl ChildLink {
-    /// Appends a leaf with `file_size` bytes of the file to `blocks`.
+    /// Appends a leaf that contains `file_size` bytes of the file to `blocks`, and returns the link to it.
     pub(super) fn leaf(named: BlockWithCid, file_size: u64, blocks: &mut Vec<BlockWithCid>) -> Self {
         let total_size = named.block.bytes().len() as u64;
         Self { cid: named.put_into(blocks), file_size, total_size }
     }
 }
 
-/// After its leaves, a node of a trickle tree has this many trees of each height.
+/// The number of subtrees of each height that follow a node's leaves in the trickle layout.
 const TREES_PER_HEIGHT: usize = 4;

@@ -27,7 +27,7 @@ use thiserror::Error;
 pub struct ContentPath {
     /// The root.
     pub root: Cid,
-    /// The names, never empty, `.` or `..`.
+    /// The path segments. No segment is empty, `.` or `..`.
     pub names: Vec<Bytes>,
 }
 
@@ -91,7 +91,8 @@ impl FromStr for ContentPath {
         let (host, path) = address.find('/').and_then(|slash| address.split_at_checked(slash)).unwrap_or((address, ""));
         let mut labels = host.split('.');
         match (labels.next(), labels.next()) {
-            // Browsers write hosts in lower case, as CIDs in base32 are.
+            // A subdomain gateway URL. Host names are case-insensitive and base32 CIDs are lower case, so lowercase the
+            // CID before parsing it.
             (Some(cid), Some(space)) if space.eq_ignore_ascii_case("ipfs") => {
                 match root(&cid.to_ascii_lowercase()) {
                     Ok(root) => Ok(Self { root, names: names(path, NameEncoding::Percent)? }),
@@ -153,7 +154,7 @@ fn names(path: &str, writing: NameEncoding) -> Result<Vec<Bytes>, ParsePathError
     Ok(names)
 }
 
-/// Replaces `%41` by `A`.
+/// Percent-decodes `path`, so that `%41` becomes `A`. Returns `None` for a malformed escape.
 fn decoded(path: &str) -> Option<Vec<u8>> {
     let digit = |byte: u8| char::from(byte).to_digit(16);
     let mut decoded = Vec::with_capacity(path.len());

@@ -1,4 +1,4 @@
-//! The walk along a path, step by step.
+//! Resolves a content path to a CID, one segment at a time.
 
 use std::vec;
 
@@ -38,7 +38,7 @@ use crate::dag::step::Step;
 pub struct PathResolver {
     cid: Cid,
     names: vec::IntoIter<Bytes>,
-    /// The search for a name in `cid`.
+    /// The path segment being resolved, and its lookup in the directory `cid`.
     current: Option<(Bytes, DirectoryLookup)>,
 }
 
@@ -46,7 +46,7 @@ pub struct PathResolver {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ResolveError {
-    /// A directory without the name.
+    /// A directory has no entry for a path segment.
     #[error("no {:?} in {directory}", String::from_utf8_lossy(name))]
     Absent {
         /// The directory.
@@ -54,7 +54,7 @@ pub enum ResolveError {
         /// The missing name.
         name: Bytes,
     },
-    /// A name below a file, or below a damaged directory.
+    /// A path segment can't be looked up, because its parent is a file or a damaged directory.
     #[error("can't look for {:?}", String::from_utf8_lossy(name))]
     Directory {
         /// The name.
@@ -62,7 +62,7 @@ pub enum ResolveError {
         /// The cause.
         source: Box<ReadDirectoryError>,
     },
-    /// A name below a block of another codec, such as dag-cbor.
+    /// A path segment can't be looked up, because its parent isn't dag-pb (dag-cbor, for example).
     #[error("can't look for {:?} in {cid}: paths can't be resolved through codec {}", String::from_utf8_lossy(name), cid.codec())]
     Codec {
         /// The block.
@@ -86,11 +86,11 @@ impl PathResolver {
         }
     }
 
-    /// The CID at the end of the path, or the next block on the way.
+    /// Advances the resolution. Returns the CID at the end of the path, or a request for the next block.
     ///
     /// # Errors
     ///
-    /// [`ResolveError`] with the name in question.
+    /// [`ResolveError`] with the path segment that failed.
     pub fn step(&mut self) -> Result<Step<Cid>, ResolveError> {
         loop {
             let (name, mut lookup) = match self.current.take() {
@@ -114,7 +114,7 @@ impl PathResolver {
         }
     }
 
-    /// Starts the search for a name by the codec of the block.
+    /// Starts looking up `name` in the current block, which must be dag-pb.
     fn begin(&self, name: Bytes) -> Result<DirectoryLookup, ResolveError> {
         match self.cid.codec() {
             Codec::DAG_PB => Ok(DirectoryLookup::new(self.cid.clone(), name)),

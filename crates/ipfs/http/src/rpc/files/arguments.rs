@@ -22,7 +22,7 @@ pub(crate) fn path_or_root(query: &RpcQuery) -> Result<MfsPath, RpcError> {
     if query.arguments().next().is_some() { path_at(query, 0) } else { Ok(MfsPath::ROOT) }
 }
 
-/// What the first argument leads to, if that argument begins with `/ipfs/`.
+/// Resolves the first argument to a CID if it begins with `/ipfs/`, and otherwise returns `None`.
 pub(crate) async fn stored_content(call: &RpcCall) -> Result<Option<Cid>, RpcError> {
     match call.query.arguments().next().filter(|_| call.query.bytes("arg").take(1).any(|it| it.starts_with(b"/ipfs/")))
     {

@@ -46,7 +46,7 @@ pub(crate) async fn cp(call: RpcCall) -> Result<Response, RpcError> {
     match editor.change(&Change::Copy { from, to: to.clone(), parents, force }).await {
         Ok(()) => call.stream(StreamFormat::Lines, |_| async { Ok(()) }).await,
         Err(NodeMfsError::Change(error @ (MfsError::Absent | MfsError::Taken))) => {
-            // Kubo's messages say which of the paths caused the error.
+            // Check whether the source path caused the error, because Kubo's messages say which of the two paths did.
             if is_inside {
                 editor.mfs().draft(&editor.access).await?.stat(&source).await.map_err(refusal).map_err(unread)?;
             }
@@ -58,7 +58,8 @@ pub(crate) async fn cp(call: RpcCall) -> Result<Response, RpcError> {
 
 pub(crate) async fn mv(call: RpcCall) -> Result<Response, RpcError> {
     let moved = apply(&call, Change::Move { from: path_at(&call.query, 0)?, to: path_at(&call.query, 1)? }).await;
-    // An MFS directory may be called `ipfs`, so the move is tried first.
+    // Suggest `files cp` for an `/ipfs/` source only after the move has failed, since an MFS directory may be called
+    // `ipfs`.
     let is_content = call.query.bytes("arg").next().is_some_and(|from| from.starts_with(b"/ipfs/"));
     moved.map_err(|failure| match failure.kind() {
         ErrorKind::NotFound if is_content => {
@@ -96,7 +97,7 @@ pub(crate) async fn touch(call: RpcCall) -> Result<Response, RpcError> {
     apply(&call, Change::SetTime(path_at(&call.query, 0)?, time)).await
 }
 
-/// Each path is a change of its own, and a failure doesn't stop the others.
+/// Handles `files/rm`. Each path is removed in a separate change, and a failure doesn't stop the others.
 pub(crate) async fn rm(call: RpcCall) -> Result<Response, RpcError> {
     let recursive = call.query.flag("recursive", false)?;
     let force = call.query.flag("force", false)?;
@@ -111,7 +112,7 @@ pub(crate) async fn rm(call: RpcCall) -> Result<Response, RpcError> {
         call.record.end_object(&outcome(&removed));
         failures.extend(removed.err().map(|failure| failure.about(&String::from_utf8_lossy(text))));
     }
-    // As in Kubo, the status is 200, and each failure has a line. Clients take any text for a failure.
+    // As in Kubo, the status is 200, with one line for each failure. Clients treat any output as a failure.
     call.stream(StreamFormat::Lines, |output| async move {
         for failure in &failures {
             output.line(&failure.message()).await?;
@@ -125,7 +126,7 @@ pub(crate) async fn rm(call: RpcCall) -> Result<Response, RpcError> {
     .await
 }
 
-/// A removal stores the changed directories, so even a removal fails on a full disk.
+/// Converts the error of a removal. A removal stores the changed directories, so even it fails on a full disk.
 fn unremoved(error: NodeMfsError) -> RpcError {
     match &error {
         NodeMfsError::Change(MfsError::Access(_)) if error.kind() == ErrorKind::StorageFull => RpcError::new(
@@ -231,5 +232,5 @@ pub(crate) fn refusal(error: MfsError) -> RpcError {
 const ADVICE: &str = "if the block is lost for good, remove its entry with `ipfs files rm --force`, or replace the root \
                     with `blockraft files chroot`";
 
-/// The longest write that waits in memory for its commit.
+/// The maximum size of a write that is buffered in memory until its commit.
 const SHORT_BYTES_MAX: u64 = 256 << 10;

@@ -1,4 +1,4 @@
-//! The option `to-files` of `add`: the roots of an upload get paths in MFS.
+//! The option `to-files` of `add`, which links the uploaded roots into MFS.
 
 use blockraft_files::mfs::{Change, CopySource, MfsPath, MfsStat};
 use blockraft_files::{AddedEntry, EntryKind};
@@ -41,7 +41,7 @@ impl MfsDestination {
         Ok(Some(Self { path, mfs, editor }))
     }
 
-    /// Takes all entries of the upload, once their blocks are stored.
+    /// Links the top-level entries of the upload into MFS. Call it once their blocks are stored.
     pub(crate) async fn take(self, entries: &[AddedEntry]) -> Result<(), RpcError> {
         let roots: Vec<&AddedEntry> = entries.iter().filter(|entry| !entry.path.contains(&b'/')).collect();
         if roots.len() > 1 && !self.path.has_slash() {

@@ -9,7 +9,7 @@ use crate::token::TokenScope;
 
 /// An MFS editor with a caller's permissions and quota.
 pub(crate) struct MfsEditor {
-    /// Owners can't use MFS, so the upload stores each block at once.
+    /// Stores the new blocks. It writes each one immediately, since the caller is never an owner: owners can't use MFS.
     pub(crate) access: Upload,
     node: Node,
     has_quota: bool,
@@ -17,7 +17,7 @@ pub(crate) struct MfsEditor {
 }
 
 impl MfsEditor {
-    /// Only a caller that may remove pins may replace or remove MFS entries.
+    /// Creates an editor for the caller. Only a caller that may remove pins may replace or remove MFS entries.
     pub(crate) fn of(call: &RpcCall) -> Self {
         let node = call.node().clone();
         let has_quota = call.account.is_some();

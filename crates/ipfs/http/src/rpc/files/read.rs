@@ -60,7 +60,8 @@ pub(crate) async fn stat(call: RpcCall) -> Result<Response, RpcError> {
         }
     }
     if call.query.flag("with-local", false)? {
-        // DAGs in MFS are always complete. For other content, the command fails at the first absent block.
+        // A DAG in MFS is always complete, so its recorded size is used. Other content is walked, and the command fails
+        // at the first absent block.
         let bytes =
             if elsewhere.is_some() { bytes_on_all_paths(call.node(), &stat.cid).await? } else { stat.total_size };
         (response["WithLocality"], response["Local"], response["SizeLocal"]) = (true.into(), true.into(), bytes.into());
@@ -150,7 +151,7 @@ async fn line(
 ) -> Result<Value, MfsError> {
     let name = String::from_utf8_lossy(&name);
     let Some(text) = long else { return Ok(json!({ "Name": name, "Type": 0, "Size": 0, "Hash": "" })) };
-    // A denied entry must not hide the others.
+    // Bypass the denylist for an entry's metadata, so that one denied entry doesn't make the whole listing fail.
     let access = FilteredReadAccess::unfiltered(access.node.clone(), access.consistency);
     let MfsStat { kind, size, .. } = MfsStat::read(&access, &cid).await?;
     Ok(json!({ "Name": name, "Type": u8::from(kind == EntryKind::Directory), "Size": size, "Hash": text.text(&cid) }))
@@ -212,7 +213,7 @@ async fn latest<'a, T>(
     read(mfs.draft(access).await?).await.map_err(with_advice)
 }
 
-/// `ipfs files stat` sends its default format too.
+/// The start of Kubo's default output format, which `ipfs files stat` sends even if the user chose none.
 const DEFAULT_FORMAT_START: &str = "<hash>\nSize: <size>\n";
 
 /// The number of entries whose blocks are read concurrently.

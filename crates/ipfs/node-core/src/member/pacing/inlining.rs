@@ -1,8 +1,8 @@
 //! Decides from the current load which blocks are inlined in their log entries.
 //!
-//! An inlined block saves its put a sync and a round trip, but is written to the log, to the log's tables and to the
-//! store. The more bytes share a sync, the less is saved: under load, blocks are replicated outside the log and written
-//! only once.
+//! Inlining saves a put one disk sync and a round trip, but the block is written three times: to the log, to the log's
+//! tables and to the store. The saving shrinks as more writes share each sync, so under load, blocks are replicated
+//! outside the log and written only once.
 
 use core::sync::atomic::{AtomicBool, Ordering};
 use core::time::Duration;
@@ -11,16 +11,16 @@ use parking_lot::Mutex;
 
 use crate::member::freshness::MonotonicTime;
 
-/// Chooses the size limit for inlining from the writes in flight. A limit lasts for a while, so that all blocks of the
-/// next rounds are treated alike.
+/// Chooses the maximum size of an inlined block from the number of writes in flight. A lowered limit stays in force for
+/// `LIMIT_TIME`, so that the blocks of the next batches are treated alike.
 #[derive(Debug, Default)]
 pub struct InliningPolicy {
     until: Mutex<InliningLimitDeadlines>,
-    /// Whether short blocks are inlined under any load.
+    /// Whether blocks of up to `SHORT_BYTES_MAX` are inlined even under heavy load.
     keeps_short: AtomicBool,
 }
 
-/// When each limit expires, as the time since the node's start.
+/// When each of the two lowered inlining size limits expires, as the time since the node started.
 #[derive(Debug, Default)]
 struct InliningLimitDeadlines {
     short_only: Duration,
@@ -28,12 +28,13 @@ struct InliningLimitDeadlines {
 }
 
 impl InliningPolicy {
-    /// Sets whether short blocks are inlined under any load.
+    /// Sets whether blocks of up to about 4 KiB are inlined even under heavy load.
     pub fn keep_short(&self, keeps: bool) {
         self.keeps_short.store(keeps, Ordering::Relaxed);
     }
 
-    /// The longest block to inline, while `writes` with `bytes` are under way through this node.
+    /// Returns the maximum size of a block to inline while this node has `writes` writes in flight, totalling `bytes`
+    /// bytes.
     pub fn bytes_max(&self, MonotonicTime(now): MonotonicTime, writes: usize, bytes: usize) -> u32 {
         let mut until = self.until.lock();
         if writes >= FEW {
@@ -52,19 +53,20 @@ impl InliningPolicy {
     }
 }
 
-/// With this many writes in flight, only short blocks are inlined.
+/// The number of writes in flight from which only blocks of up to `SHORT_BYTES_MAX` are inlined.
 const FEW: usize = 4;
 
-/// Fits a file of 4 KiB, even when it is wrapped in a dag-pb block.
+/// The maximum size of an inlined block under moderate load: enough for a 4 KiB file wrapped in a dag-pb block.
 const SHORT_BYTES_MAX: u32 = (4 << 10) + 16;
 
-/// With this many writes and bytes in flight, only tiny blocks are inlined. Replicating a tiny block outside the log
-/// would save few bytes: its entry and its rows are about as long as the block.
+/// The number of writes in flight from which, if they total at least `MANY_BYTES`, only blocks of up to
+/// `TINY_BYTES_MAX` are inlined. Replicating such a block outside the log would save few bytes: its log entry and
+/// catalog records are about as large as the block.
 const MANY: usize = 48;
 const MANY_BYTES: usize = MANY * TINY_BYTES_MAX as usize;
 const TINY_BYTES_MAX: u32 = 512;
 
-/// How long a limit stays in force after the load has dropped.
+/// How long a lowered inlining size limit stays in force after the load has dropped.
 const LIMIT_TIME: Duration = Duration::from_millis(250);
 
 #[cfg(test)]

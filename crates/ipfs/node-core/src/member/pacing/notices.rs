@@ -1,10 +1,10 @@
-//! Lets the next entry announce a commit, while entries follow each other closely.
+//! Delays commit notices while entries follow each other closely, so that the next append announces the commit instead.
 //!
-//! A leader tells idle followers of each commit with a *commit notice*: a heartbeat that repeats the last round. The
-//! notice, its reply and the followers' work delay the response to the client and the client's next put, although the
-//! next entry carries the commit index too. To Raft, a held or dropped notice is a slow or lost message. If the
-//! follower's gate holds that entry, the next heartbeat announces the commit. A read depends on a new round and perhaps
-//! on the notice after the round, so neither waits.
+//! A leader tells idle followers of each commit with a *commit notice*: a heartbeat that repeats the last read round.
+//! The notice, its reply and the followers' work delay the response to the client and the client's next put, although
+//! the next append includes the commit index too. To Raft, a delayed or dropped notice is just a slow or lost message.
+//! If the follower's append gate holds back that append, the next heartbeat announces the commit. Reads depend on the
+//! heartbeat of a new read round and perhaps on the notice that follows it, so neither is delayed.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -14,13 +14,14 @@ use blockraft_types::{GroupId, Message, NodeId, Term};
 
 use crate::member::freshness::MonotonicTime;
 
-/// Decides which notices wait, for up to twice [`HOLD`].
+/// Decides which commit notices (heartbeats that only announce a commit) are delayed. The delay is at most twice
+/// [`HOLD`].
 #[derive(Debug, Default)]
 pub struct CommitNoticePacer {
     peers: BTreeMap<NodeId, PeerNoticeState>,
 }
 
-/// A notice that was held.
+/// A delayed heartbeat that announces a commit to a follower.
 #[derive(Clone, Copy, Debug)]
 pub struct CommitNotice {
     /// The follower.
@@ -31,12 +32,13 @@ pub struct CommitNotice {
     pub heartbeat: Heartbeat,
 }
 
-/// What happens to a message.
+/// Whether an outgoing Raft message is delayed or sent now.
 #[derive(Clone, Copy, Debug)]
 pub enum CommitNoticeAction {
-    /// The message is held. Call [`CommitNoticePacer::take_overdue`] now and after each [`HOLD`], while any notice is held.
+    /// Don't send the message: the pacer keeps it as a delayed notice. Call [`CommitNoticePacer::take_overdue`] now and
+    /// after each [`HOLD`], while any notice is held.
     Held,
-    /// Send the notice, if any, and then the message.
+    /// Send the enclosed delayed notice, if any, and then the message.
     After(Option<CommitNotice>),
 }
 
@@ -44,7 +46,7 @@ pub enum CommitNoticeAction {
 struct PeerNoticeState {
     /// The term and read round of the last heartbeat.
     round: Option<(Term, ReadRound)>,
-    /// When the last notice was due, unless an append has followed.
+    /// When the last commit notice for this peer was issued; `None` if an append has followed it.
     noticed_at: Option<Duration>,
     /// Whether an append followed the last notice within [`HOLD`].
     appends_follow: bool,
@@ -93,7 +95,8 @@ impl CommitNoticePacer {
         CommitNoticeAction::After(None)
     }
 
-    /// Sends the notices that were already held at the previous call. Returns whether others remain.
+    /// Sends the delayed notices that were already waiting at the previous call. Returns whether any notices are still
+    /// waiting.
     pub fn take_overdue(&mut self, mut send: impl FnMut(CommitNotice)) -> bool {
         for peer in self.peers.values_mut() {
             if let Some(held) = peer.held.take_if(|held| core::mem::replace(&mut held.is_overdue, true)) {
@@ -105,5 +108,6 @@ impl CommitNoticePacer {
     }
 }
 
-/// A client in the same data centre sends its next put within this time.
+/// How long a commit notice waits for the next append. A client in the same data centre sends its next put within this
+/// time.
 pub const HOLD: Duration = Duration::from_millis(2);

@@ -1,8 +1,8 @@
-//! Groups the writes of a busy node into rounds.
+//! Groups the writes of a busy node into batches, called rounds.
 //!
 //! Messages, wake-ups and syncs cost about as much for one small write as for dozens. So under load, a round begins
-//! when the earlier rounds have ended and their callers have had a moment to bring their next writes. A few concurrent
-//! writes never wait.
+//! only when the earlier rounds have finished and their callers have had a moment to submit their next writes. With
+//! only a few concurrent writes, none waits.
 
 use core::time::Duration;
 
@@ -10,22 +10,23 @@ use blockraft_catalog::{AnyCommand, Command, DagCommand, Request};
 
 use crate::member::freshness::MonotonicTime;
 
-/// Decides when the next round begins.
+/// Decides when the next round (a batch of concurrent writes) is submitted.
 #[derive(Clone, Debug, Default)]
 pub struct WriteRoundSchedule {
-    /// The writes in rounds that haven't ended.
+    /// The number of writes in rounds that haven't finished.
     open: usize,
     /// Incremented when rounds take too long, so that those rounds are no longer counted as open.
     epoch: u64,
     /// When the last round began.
     begun: Duration,
-    /// The open writes at that time.
+    /// The value of `open` just after the last round began.
     writes: usize,
-    /// Set once the earlier rounds have ended: the number of writes to expect, and how long to wait for them.
+    /// The number of writes to expect for the next round, and the deadline for them. Set once the earlier rounds have
+    /// finished.
     expected: Option<(usize, Duration)>,
 }
 
-/// Writes of a round, to be [ended](WriteRoundSchedule::end) once.
+/// A round of writes in flight. It must be [ended](WriteRoundSchedule::end) exactly once.
 #[derive(Clone, Copy, Debug)]
 pub struct InFlightRoundWrites {
     epoch: u64,
@@ -33,8 +34,9 @@ pub struct InFlightRoundWrites {
 }
 
 impl WriteRoundSchedule {
-    /// Until when the next round waits; `None` if the round is due. `waiting` has the writes of each caller, and zero for a
-    /// caller that must not wait. Ask again after each new caller, and after the end of each round.
+    /// Returns the time until which the next round should wait for more writes; `None` if it should begin now.
+    /// `waiting` yields each caller's number of writes, or zero for a caller that must not wait. Call again whenever a
+    /// caller arrives or a round ends.
     pub fn wait(
         &mut self,
         MonotonicTime(now): MonotonicTime,
@@ -85,20 +87,23 @@ pub fn writes_of(request: &Request) -> usize {
     }
 }
 
-/// Blocks of at most this length share rounds, transfers and writes to the store.
+/// The maximum size in bytes of a block that is batched with others: in write rounds, network transfers and writes to
+/// the store.
 pub const SMALL_BYTES_MAX: usize = 16 << 10;
 
-/// Fewer concurrent writes don't wait for each other.
+/// The minimum number of concurrent writes at which they are delayed to form a batch.
 pub const WRITES_MIN: usize = 4;
 
 /// With this many writes waiting, a new round starts although earlier rounds are still open.
 pub const WRITES_MAX: usize = 256;
 
-/// How long a round may hold up the next.
+/// The maximum time that an unfinished round of writes may delay the next round.
 pub const WAIT_MAX: Duration = Duration::from_millis(20);
 
-/// The callers of a round get as much time for their next writes as the round took, up to this limit.
+/// The maximum time to wait, after a round of writes has finished, for its callers' next writes. Below this limit, the
+/// wait is as long as the round took.
 pub const LINGER_MAX: Duration = Duration::from_millis(4);
 
-/// The resolution of the runtime's timer. After a quicker round, the next begins at once.
+/// The minimum wait for more writes, which is the resolution of the runtime's timer. If a round took less time, the
+/// next one begins at once.
 const LINGER_MIN: Duration = Duration::from_millis(1);

@@ -15,16 +15,16 @@ struct MemberPlacement {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum StoreRequestState {
-    /// The push with this counter is under way, or its receipt came.
+    /// Push number `counter` is in flight, or has been acknowledged.
     Pushed {
         counter: u64,
     },
-    /// The lane takes longer than expected over this push. Other members get the block meanwhile, but this one gets no
-    /// second copy: on a slow link both would take twice as long.
+    /// Push number `counter` is overdue but still being sent. Other members get the block meanwhile, but this one gets
+    /// no second copy: on a slow link both copies would take twice as long.
     Late {
         counter: u64,
     },
-    /// In the queue of a full lane.
+    /// The block is queued until the member's lane has capacity.
     Queued,
     Skipped,
     Failed {
@@ -72,7 +72,7 @@ impl BlockPlacement {
         }
     }
 
-    /// Whether each of `targets` has the block, or a push on its way.
+    /// Whether every node in `targets` either has the block or has a push of it in flight.
     pub(super) fn reaches(&self, targets: &[NodeId]) -> bool {
         let is_reached = |member: &MemberPlacement| {
             member.holds

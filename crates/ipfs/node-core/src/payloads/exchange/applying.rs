@@ -1,4 +1,4 @@
-//! The results of applied entries.
+//! Updates the exchange when a log entry has been applied to the catalog.
 
 use blockraft_blocks::Multihash;
 use blockraft_types::LogIndex;

@@ -11,15 +11,16 @@ use crate::payloads::payload::Payload;
 use crate::payloads::ticket::CatalogQueryId;
 
 impl<P: Payload> PayloadExchange<P> {
-    /// Makes snapshots omit the payload of each row whose [block refs](crate::payloads::ManifestRow::block_refs) pass
-    /// `is_left_out`. A full store even drops the payload if the block refs pass `is_dispensable`.
+    /// Sets two predicates on a snapshot record's [block refs](crate::payloads::ManifestRow::block_refs). A snapshot
+    /// import doesn't fetch the payloads that `is_left_out` selects. If the store is full, it also deletes the local
+    /// copies that `is_dispensable` selects.
     pub(crate) fn leave_out_payloads(&mut self, is_left_out: fn(&[u8]) -> bool, is_dispensable: fn(&[u8]) -> bool) {
         self.is_left_out = is_left_out;
         self.is_dispensable = is_dispensable;
     }
 
-    /// Begins an eviction of these blocks, and ends any earlier one. Look at the catalog only after this call, and
-    /// pass the result to [`evict`](Self::evict).
+    /// Begins an eviction of these blocks, and cancels any earlier one. Look the blocks up in the catalog only after
+    /// this call, and pass the result to [`evict`](Self::evict).
     pub fn begin_eviction(&mut self, names: &[Multihash]) -> CatalogQueryId {
         let ticket = CatalogQueryId(self.tickets.draw());
         self.eviction.open(ticket, names, &mut self.ledger);
@@ -48,13 +49,14 @@ impl<P: Payload> PayloadExchange<P> {
         self.repairs.names()
     }
 
-    /// Asks for a compaction of the log through an applied entry. Returns the last entry that has left the log.
+    /// Requests log compaction up to `through`, capped at the last applied entry. Returns the index through which the
+    /// log is already compacted.
     pub fn want_compaction(&mut self, through: LogIndex) -> LogIndex {
         self.eviction.want(through.min(self.applied));
         self.ledger.compacted_through()
     }
 
-    /// As [`ExchangeInput::Repair`](crate::payloads::ExchangeInput::Repair), with a good copy at hand.
+    /// As [`ExchangeInput::Repair`](crate::payloads::ExchangeInput::Repair), but uses `payload` as the good copy.
     pub fn repair_with(&mut self, payload: P) {
         self.repair(payload.named());
         if self.repairs.is_open(payload.name()) {

@@ -9,13 +9,13 @@ use crate::payloads::ledger::record::PayloadWaiter;
 use crate::payloads::payload::{BlockDescriptor, Payload};
 
 impl<P: Payload> PayloadExchange<P> {
-    /// Follows up a write that failed for lack of space; to be called after each tick.
+    /// Checks whether a full store has free space again. Call this after each tick.
     ///
     /// Every `full_ticks`, the exchange tells its peers that the store is full, and tries to store a probe as long as
     /// the refused block, up to 2 MiB. Once a probe is stored, the store no longer counts as full, and the probe is
     /// reclaimed. `hash` makes a payload of the probe's bytes.
     ///
-    /// While the store is full, the import of a snapshot first deletes the blocks that the snapshot doesn't name.
+    /// While the store is full, the import of a snapshot first deletes the blocks that the snapshot doesn't reference.
     pub(crate) fn monitor_capacity(&mut self, hash: impl FnOnce(Vec<u8>) -> Option<P>) {
         let Some(refused) = self.ledger.refused() else { return self.capacity_monitor.end_shortage() };
         let Some(notice) = self.capacity_monitor.next_notice(self.now, &self.tickets) else { return };
@@ -47,21 +47,22 @@ impl<P: Payload> PayloadExchange<P> {
         self.capacity_monitor.full_peers(self.now)
     }
 
-    /// The size of the snapshot being imported, if the import ran out of space even after the store had dropped the
-    /// other blocks.
+    /// The size of the snapshot being imported, if the import ran out of space even after the store had deleted the
+    /// blocks that the snapshot doesn't reference.
     #[must_use]
     pub(crate) const fn unfit_snapshot_bytes(&self) -> Option<u64> {
         self.import.unfit_bytes()
     }
 
-    /// The ticks after which a follower that waits for the payloads of a committed entry should get a snapshot: as
-    /// long as a put may take.
+    /// How many ticks a follower may wait for the payloads of a committed entry before it should get a snapshot
+    /// instead. Equal to the put timeout.
     #[must_use]
     pub(crate) const fn held_ticks_max(&self) -> u64 {
         self.config.put_ticks_max
     }
 
-    /// Passes a page of the store's listing to the snapshot import that is freeing space, or else to the sweep.
+    /// Passes a page of the store's block listing to whichever component requested it: a snapshot import that is
+    /// freeing space, or the sweep for orphaned blocks.
     pub(super) fn store_listed(&mut self, entries: Vec<BlockDescriptor>, next: Option<Multihash>) {
         if self.reclamation.end_loan() {
             return self.importing(|import, round| import.listed(entries, next, round));

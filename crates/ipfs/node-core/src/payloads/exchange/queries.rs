@@ -26,7 +26,8 @@ impl<P: Payload> PayloadExchange<P> {
         may_stage && !self.ledger.is_poisoned() && self.dissemination.has_capacity(length, &self.config)
     }
 
-    /// Whether the node should continue applying entries with inlined bodies.
+    /// Whether the inlined blocks that await their write to the store are below `inline_bytes_max`, so that the node
+    /// may apply more entries that inline blocks.
     #[must_use]
     pub(crate) const fn has_capacity_for_inline(&self) -> bool {
         self.inlines.bytes() < self.config.inline_bytes_max
@@ -42,16 +43,16 @@ impl<P: Payload> PayloadExchange<P> {
         self.inlines.floor().min(self.exports.floor())
     }
 
-    /// The compaction index needed to reclaim deleted blocks, if urgent: the store is short of space, or too many
-    /// deleted blocks are waiting. Or the index that [an eviction needs](Self::want_compaction).
+    /// Returns the index through which the log should be compacted urgently, if any: to reclaim deleted blocks when the
+    /// store is short of space or too many are waiting, or because [an eviction needs it](Self::want_compaction).
     #[must_use]
     pub fn compaction_wanted(&self) -> Option<LogIndex> {
         self.compaction_for_deletes()
             .max(self.eviction.compaction_wanted(self.ledger.compacted_through(), self.compaction_floor()))
     }
 
-    /// The compaction index that reclaims all deleted blocks, if they are worth a flush. It isn't urgent, so the node
-    /// should first let lagging members catch up.
+    /// Returns the index through which to compact the log to reclaim all deleted blocks, if there are enough to justify
+    /// a catalog flush. This isn't urgent, so the node should first let lagging members catch up.
     #[must_use]
     pub(crate) fn compaction_suggested(&self) -> Option<LogIndex> {
         let (_, blocks) = self.ledger.held_back()?;
@@ -60,7 +61,8 @@ impl<P: Payload> PayloadExchange<P> {
 
     fn compaction_for_deletes(&self) -> Option<LogIndex> {
         let Some((first, blocks)) = self.ledger.held_back() else {
-            // Deletes from before a restart are unknown, but the replayed puts still protect their blocks.
+            // Deletes from before a restart aren't tracked, but replayed puts still keep their blocks from being
+            // reclaimed. If space is short, compact the replayed entries to free those blocks.
             let through = self.replayed.min(self.compaction_floor());
             let may_free = self.log.len() > MANY_BLOCKS && self.ledger.compacted_through() < through;
             return (self.ledger.is_short() && may_free).then_some(through);
@@ -80,13 +82,14 @@ impl<P: Payload> PayloadExchange<P> {
         self.ledger.is_stalled()
     }
 
-    /// The first entry that waits at the gate for a missing payload, as reported in heartbeat replies.
+    /// The index of the first entry that can't be appended because a payload is missing. Reported to the leader in
+    /// heartbeat replies.
     #[must_use]
     pub fn waiting_for(&self) -> Option<LogIndex> {
         self.gate.waiting_for()
     }
 
-    /// Whether a held entry or a proposal waits for the block.
+    /// Whether a proposal, or an entry that hasn't been appended yet, is waiting for the block.
     #[must_use]
     pub(crate) fn is_awaited(&self, name: Multihash) -> bool {
         self.gate.lacks(name) || self.proposals.waiting_for(name) > 0
@@ -97,7 +100,7 @@ impl<P: Payload> PayloadExchange<P> {
     #[must_use]
     pub(crate) fn lags(&self) -> Vec<ReplicationLag> {
         let Some(lag_inputs) = &self.lag_inputs else { return Vec::new() };
-        // The log may have been compacted since.
+        // Use the later index: the log may have been compacted since `lag_inputs` was measured.
         let compacted = lag_inputs.compacted.max(self.log.compacted());
         let lag = |node| {
             let matched = lag_inputs.matched.get(&node).copied().unwrap_or(LogIndex::ZERO);
@@ -113,7 +116,7 @@ impl<P: Payload> PayloadExchange<P> {
         self.ledger.held_back().map_or(0, |(_, blocks)| blocks)
     }
 
-    /// The current counts and bytes, with their limits.
+    /// Returns the exchange's current counters and queue sizes, along with their limits.
     #[must_use]
     pub fn status(&self) -> ExchangeStatus {
         let (staged_blocks, staged_bytes) = self.ledger.staged();
@@ -163,5 +166,5 @@ impl<P: Payload> PayloadExchange<P> {
     }
 }
 
-/// Reclaiming more blocks than this is worth a flush of the state machine.
+/// The number of reclaimable blocks above which compacting the log is worth the catalog flush that it requires.
 const MANY_BLOCKS: usize = 4_096;

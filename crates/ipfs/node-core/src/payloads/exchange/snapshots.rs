@@ -11,10 +11,10 @@ use crate::payloads::snapshot_import::{ImportContext, SnapshotImport};
 use crate::payloads::ticket::SnapshotExportId;
 
 impl<P: Payload> PayloadExchange<P> {
-    /// Delays the sweep for orphans until an entry or a snapshot has replaced the lost tail of the log. Call this
-    /// before the replay.
+    /// Delays the sweep for orphaned blocks until an entry or a snapshot has replaced the lost tail of the log. Call
+    /// this before the replay.
     ///
-    /// A full store still drops the blocks that a snapshot doesn't name.
+    /// A full store still drops the blocks that a snapshot doesn't reference.
     pub(crate) const fn await_lost_tail(&mut self, lost: LostLogTail) {
         self.reclamation.log_lost(lost);
     }
@@ -47,8 +47,9 @@ impl<P: Payload> PayloadExchange<P> {
 
     pub(super) fn receive_snapshot(&mut self, from: NodeId, message: ExchangeMessage) {
         match message {
-            // The peer may have asked before the removal. After a forced recovery while a majority is still running,
-            // the peer still belongs to that majority, whose log differs from here on.
+            // Don't export a snapshot to a removed peer, which may have asked before its removal. If a forced recovery
+            // removed it while a majority was still running, it belongs to that majority, whose log has diverged from
+            // this one.
             ExchangeMessage::SnapshotWanted(_) if self.view.is_removed(from) => {}
             ExchangeMessage::SnapshotWanted(wanted) => {
                 let moment = (self.now, self.applied, &self.config);
@@ -88,9 +89,9 @@ impl<P: Payload> PayloadExchange<P> {
         self.importing(SnapshotImport::tick);
     }
 
-    /// Replaces the state: any row may have changed, and log entries up to the snapshot no longer protect names.
-    /// Entries after the snapshot in the old log have earlier terms than the entries to come, so they count as
-    /// truncated.
+    /// Handles the installation of a snapshot: any catalog record may have changed, and log entries up to `position` no
+    /// longer protect their blocks. Later entries of the old log have earlier terms than the entries to come, so they
+    /// count as truncated.
     fn installed(&mut self, position: Position) {
         self.applied = self.applied.max(position.index);
         for named in self.log.compact(position.index) {
@@ -99,7 +100,8 @@ impl<P: Payload> PayloadExchange<P> {
         while self.ledger.compacted(position.index) < position.index {}
         self.ledger.forget_rows();
         self.reclamation.log_reaches(position.term);
-        // An abandoned earlier import may have left blocks not named by the installed snapshot.
+        // Sweep the store for orphans again: an abandoned earlier import may have left blocks that the installed
+        // snapshot doesn't reference.
         self.reclamation.sweep_again(self.now);
     }
 

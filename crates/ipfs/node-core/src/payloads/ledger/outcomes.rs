@@ -1,4 +1,4 @@
-//! Updates the state of the whole store from the result of a write or a removal.
+//! Tracks whether the block store is full or has failed, based on the results of writes and deletions.
 
 use crate::payloads::effect::WriteSpaceAllowance;
 use crate::payloads::input::StoreFailure;
@@ -18,7 +18,8 @@ impl<P: Payload> BlockLedger<P> {
         self.note_failure(length, result);
     }
 
-    /// A stored probe is reclaimed at once, and a refused probe is forgotten.
+    /// Records the result of a probe, a write that only tests for free space. A stored probe block is reclaimed at
+    /// once, and a refused one is forgotten.
     pub(super) fn note_probe(&mut self, probe: BlockDescriptor, result: Result<(), StoreFailure>) {
         let Some(record) = self.records.get_mut(&probe.name) else { return };
         match result {

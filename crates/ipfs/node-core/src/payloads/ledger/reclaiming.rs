@@ -1,4 +1,4 @@
-//! Chooses the blocks to reclaim, and deletes them once the catalog has confirmed that they have no row.
+//! Chooses the blocks to reclaim, and deletes them once a query has confirmed that they aren't in the catalog.
 
 use blockraft_blocks::Multihash;
 
@@ -9,7 +9,7 @@ use crate::payloads::payload::Payload;
 use crate::payloads::ticket::CatalogQueryId;
 
 impl<P: Payload> BlockLedger<P> {
-    /// Takes up to `limit` due blocks for a row query with `ticket`.
+    /// Takes up to `limit` blocks that are due for reclamation, and marks them as awaiting catalog query `ticket`.
     pub(crate) fn check_due(&mut self, ticket: CatalogQueryId, limit: usize) -> Vec<Multihash> {
         let names: Vec<Multihash> = core::iter::from_fn(|| self.due.pop(self.now)).take(limit).collect();
         for name in &names {
@@ -21,8 +21,8 @@ impl<P: Payload> BlockLedger<P> {
         names
     }
 
-    /// Handles the response to the row query for a block: reclaims a block without a row, unless a lease, an entry or a
-    /// put came in between.
+    /// Handles the catalog query's result for one block: deletes the block if it isn't in the catalog, unless a lease,
+    /// an entry or a put has used it since the query began.
     pub(crate) fn row_checked(
         &mut self,
         name: Multihash,
@@ -42,14 +42,15 @@ impl<P: Payload> BlockLedger<P> {
             self.reclaiming += 1;
             out.push(ExchangeEffect::Delete { name });
         } else {
-            // An entry named the block, but its outcome is unknown after the restart: grant the grace period of a
-            // staged block.
+            // Don't delete yet: an entry referenced the block, but its outcome is unknown since the restart. Start a
+            // grace period instead.
             record.staged_since = Some(self.now);
         }
         self.settle(name);
     }
 
-    /// Makes the oldest staged blocks due now, until `bytes` are covered; recently staged blocks stay.
+    /// Schedules the oldest staged (stored but unreferenced) blocks for immediate reclamation, until their sizes add up
+    /// to `bytes`. Spares blocks younger than `evict_ticks_min`.
     pub(crate) fn evict(&mut self, bytes: u64) {
         self.complete_due();
         let mut freed = 0_u64;

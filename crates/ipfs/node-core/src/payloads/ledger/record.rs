@@ -15,7 +15,7 @@ use crate::payloads::ticket::CatalogQueryId;
 pub enum LeaseHolder {
     /// A put or a proposal.
     Proposer,
-    /// An entry held or admitted by the gate.
+    /// An entry that is waiting for payloads, or has been admitted but not yet appended.
     Gate,
     /// A read.
     Reader,
@@ -30,7 +30,7 @@ pub(crate) enum PayloadWaiter {
     Put,
     /// A peer waiting for the receipt of a push.
     Receipt { to: NodeId, ticket: RemoteRequestId },
-    /// An inlined body of an entry.
+    /// The write of a block that is inlined in an applied entry.
     Inline(InlineBodyId),
     /// A fetch or a repair.
     Fetch,
@@ -51,15 +51,15 @@ pub(super) struct LedgerRecord<P> {
     /// Before this tick, a durable copy counts as intact. Later, the store must compare the copy with a new payload.
     pub(super) trusted_until: u64,
     pub(super) grace: GracePeriodState,
-    /// Whether the store may have bytes of the block although it hasn't reported any: an entry named the block, or a
-    /// write failed half-way.
+    /// Whether the store may have bytes of the block although it hasn't reported any: a log entry referenced the block,
+    /// or a write failed half-way.
     pub(super) is_suspected: bool,
     /// The payload to write after the current operation. Boxed, since it is rare and would enlarge every record.
     pub(super) again: Option<Box<(P, ExistingCopyPolicy)>>,
     pub(super) waiters: SmallVec<PayloadWaiter, 1>,
     pub(super) check: Option<CatalogQueryId>,
     pub(super) due: Option<ReclaimDeadline>,
-    /// Set while the block is staged.
+    /// How the block counts against the staging limits; `None` unless it is staged (stored but unreferenced).
     pub(super) charge: Option<StagingCharge>,
 }
 
@@ -83,11 +83,12 @@ pub(super) enum CatalogVisibility {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum GracePeriodState {
-    /// The grace period, or only the minimum age for an eviction if the block is surplus.
+    /// The block is kept for `grace_ticks`, or only for `evict_ticks_min` if it doesn't fit within the staging limits.
     Granted,
-    /// The grace period, even if the block is surplus. A node that catches up may be about to need the orphans in its store.
+    /// The sweep found the block. It is kept for `grace_ticks` even if it doesn't fit within the staging limits,
+    /// because a node that is catching up may be about to need it.
     Orphan,
-    /// Evicted, because the space is needed.
+    /// The block may be reclaimed at once, because its space is needed.
     Forfeited,
 }
 

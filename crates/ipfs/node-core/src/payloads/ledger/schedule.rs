@@ -12,8 +12,10 @@ pub(super) struct ReclaimDeadline {
     pub(super) is_surplus: bool,
 }
 
-/// Surplus blocks have a queue of their own. There can be very many, and deleting them frees no staging space, so they
-/// must not delay the deletion of other blocks.
+/// The unused blocks, ordered by the tick at which they may be reclaimed.
+///
+/// Surplus blocks, which don't count against the staging limits, have a queue of their own. There can be very many, and
+/// deleting them frees no staging space, so they must not delay the deletion of other blocks.
 #[derive(Debug, Default)]
 pub(super) struct ReclaimSchedule {
     regular: BTreeSet<(u64, Multihash)>,
@@ -36,7 +38,7 @@ impl ReclaimSchedule {
         queue.pop_first().map(|(_, name)| name)
     }
 
-    /// The blocks that an eviction may choose, the earliest first.
+    /// Returns the blocks whose eviction would free staging space, earliest deadline first.
     pub(super) fn evictable(&self) -> impl Iterator<Item = &Multihash> {
         self.regular.iter().map(|(_, name)| name)
     }

@@ -1,9 +1,10 @@
-//! The staging area: its usage, and which blocks count towards its limits.
+//! Accounts for staged blocks: those in the store that neither a log entry nor the catalog references.
 //!
-//! A block that is being written was admitted, and always counts. A block that is in the store already can become staged
-//! without any admission: its entry is truncated or compacted without a row, a snapshot replaces the rows, or the sweep
-//! finds it after a restart. The log and the store may hold far more of those than the limits allow. They count only as
-//! far as they fit, because otherwise the node would refuse every put until they are deleted.
+//! A block that is being written was admitted, and always counts towards the staging limits. A block that is in the
+//! store already can become staged without any admission: its entry is truncated or compacted while the block isn't in
+//! the catalog, a snapshot replaces the catalog, or the sweep finds it after a restart. The log and the store may hold
+//! far more of those than the limits allow. They count only as far as they fit, because otherwise the node would refuse
+//! every put until they are deleted.
 
 use crate::payloads::config::PayloadExchangeConfig;
 
@@ -21,11 +22,11 @@ pub(super) struct StagingBudget {
 pub(super) enum StagingCharge {
     /// The block counts towards the limits, with this length.
     Counted(u32),
-    /// The block was in the store already, and doesn't fit.
+    /// The block was already in the store when it became staged, and doesn't count because the limits are reached.
     Surplus,
 }
 
-/// Where the bytes of a staged block are.
+/// Whether a staged block is still being written or is already in the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum StagedLocation {
     Arriving,
@@ -43,7 +44,8 @@ impl StagingBudget {
         }
     }
 
-    /// Replaces a block's previous charge. A block that counts keeps counting for as long as it is staged.
+    /// Recomputes how a staged block counts against the limits, replacing `previous`. Once counted, a block stays
+    /// counted for as long as it is staged.
     pub(super) fn charge(
         &mut self,
         previous: Option<StagingCharge>,

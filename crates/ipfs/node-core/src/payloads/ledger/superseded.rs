@@ -1,4 +1,5 @@
-//! The removal of blocks whose rows and entries a committed snapshot has superseded.
+//! Deletes blocks that the local catalog or log may still reference, but that a committed snapshot has made
+//! unnecessary.
 
 use blockraft_blocks::Multihash;
 
@@ -8,7 +9,8 @@ use crate::payloads::ledger::record::{LedgerRecord, StorageState};
 use crate::payloads::payload::Payload;
 
 impl<P: Payload> BlockLedger<P> {
-    /// Deletes the block in spite of rows and entries, unless the block is in use or was staged just now.
+    /// Deletes the block even if the catalog or a log entry references it, unless it is in use or was staged less than
+    /// `evict_ticks_min` ago.
     pub(crate) fn shed(&mut self, name: Multihash, out: &mut Vec<ExchangeEffect<P>>) {
         let record = self.records.get_or_insert(name, LedgerRecord::new);
         let is_at_rest = matches!(record.state, StorageState::Unknown | StorageState::Durable | StorageState::Damaged);

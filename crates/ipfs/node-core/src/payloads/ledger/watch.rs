@@ -10,17 +10,19 @@ use crate::payloads::ledger::BlockLedger;
 use crate::payloads::payload::Payload;
 
 impl<P: Payload> BlockLedger<P> {
-    /// Watches the blocks, and no others. Any change of a block's record ends its watch.
+    /// Starts watching `names` for changes, replacing any earlier set. A block leaves the set as soon as its ledger
+    /// record changes.
     pub(crate) fn watch(&mut self, names: &[Multihash]) {
         self.watched = names.iter().copied().collect();
     }
 
-    /// The watched blocks that nothing has touched.
+    /// Stops watching, and returns the watched blocks whose ledger records haven't changed.
     pub(crate) fn end_watch(&mut self) -> BTreeSet<Multihash> {
         core::mem::take(&mut self.watched)
     }
 
-    /// Deletes the copy unless it is in use, or an entry of the log names it. Returns whether the deletion has begun.
+    /// Deletes the local copy of a block, unless it is in use or a log entry references it. Returns whether the
+    /// deletion has begun.
     pub(crate) fn drop_copy(&mut self, name: Multihash, out: &mut Vec<ExchangeEffect<P>>) -> bool {
         let is_logged = self.records.get(&name).is_some_and(|record| record.log_entries > 0);
         let before = out.len();
@@ -35,7 +37,7 @@ impl<P: Payload> BlockLedger<P> {
         self.held.last_key_value().map(|(index, _)| *index)
     }
 
-    /// The last entry that has left the log for good.
+    /// The index through which the log has been durably compacted.
     pub(crate) const fn compacted_through(&self) -> LogIndex {
         self.compacted
     }

@@ -1,12 +1,15 @@
-//! Which saved states are intact, and which old checkpoints must therefore be kept.
+//! Determines which saved states (checkpoints and restore points) are intact, and which old checkpoints must therefore
+//! be kept.
 //!
-//! The leader checks all checkpoints and the newest point against a listing: after its election, after each checkpoint,
-//! when a scrub compares the catalogs, and periodically. Except after a checkpoint, it also hashes a 16 MiB sample of their
-//! chunks. If the newest checkpoint or point is damaged, it stores a full checkpoint. Older damaged checkpoints are replaced
-//! at the checkpoint interval, even in an idle cluster. Checkpoints skip blocks that were lost before they were packed, so
-//! the last one from before such a loss is kept until there is a newer complete one, or a purge.
+//! The leader checks all checkpoints and the newest restore point against a bucket listing: after its election, after
+//! each checkpoint, when a scrub compares the catalogs, and periodically. Except after a checkpoint, it also hashes a
+//! 16 MiB sample of their chunks. If the newest checkpoint or point is damaged, it stores a full checkpoint. Older
+//! damaged checkpoints are replaced at the checkpoint interval, even in an idle cluster. Checkpoints skip blocks that
+//! were lost before they were packed, so the last one from before such a loss is kept until there is a newer complete
+//! one, or a purge.
 //!
-//! All increments depend on their dump, so the leader also keeps a *spare*: the newest intact checkpoint on another dump.
+//! An incremental checkpoint depends on a full catalog dump, so the leader also keeps a *spare*: the newest intact
+//! checkpoint that builds on a different dump.
 //!
 //! - If there is no spare, as after the first checkpoint, the leader stores another full checkpoint at once.
 //! - Once the spare is a day old and the cluster has changed, the next checkpoint is full, and its predecessor becomes the
@@ -31,27 +34,28 @@ use crate::tiering::tiering_context::TieringTaskRound;
 /// The result of the leader's last check of the published checkpoints and the newest restore point.
 #[derive(Debug, Default)]
 pub(super) struct CheckpointCheckResult {
-    /// Newest first.
+    /// The checked checkpoints, newest first.
     found: Vec<CheckedCheckpoint>,
     /// The key of a missing or damaged object that the newest checkpoint or restore point needs.
     pub(super) damage: Option<String>,
     hashed_at: Option<Duration>,
-    /// The attachment id and the last catalog comparison at the time of this check. `blockraft scrub` starts a
-    /// comparison.
+    /// The bucket attachment's id and the log position of the latest catalog audit when chunks were last hashed. A
+    /// change of either triggers a new check. `blockraft scrub` starts an audit.
     occasion: (u64, Option<Position>),
 }
 
 #[derive(Debug)]
 struct CheckedCheckpoint {
     checkpoint: Checkpoint,
-    /// The time of the full dump; `None` unless the checkpoint is intact.
+    /// The timestamp of the full catalog dump that the checkpoint builds on; `None` unless the checkpoint is intact.
     base: Option<u64>,
     /// Whether the checkpoint lacks blocks that the cluster had lost.
     has_gaps: bool,
 }
 
 impl CheckpointCheckResult {
-    /// Repeats the check after each checkpoint and each scrub, and periodically.
+    /// Checks the checkpoints and the newest restore point again if that is due: after each checkpoint and each scrub,
+    /// and periodically.
     pub(super) async fn refresh(
         &mut self,
         round: &TieringTaskRound<'_>,
@@ -75,9 +79,11 @@ impl CheckpointCheckResult {
             chunks.hash_sample(round, &readable).await?;
         }
         let listing = chunks.list(&prefix).await?;
-        // The directory of an unmounted disk looks empty.
+        // Make sure that the prefix still exists before trusting the listing: the directory of an unmounted disk looks
+        // empty.
         prefix.check_marker().await?;
-        // A purge or another leader may have removed a state in the meantime.
+        // Discard the listing if the recorded checkpoints or restore points have changed: a purge or another leader may
+        // have removed one in the meantime, which isn't damage.
         let (now, _) = round.tier_now()?;
         if now.saved() != tier.saved() || !now.published().eq(tier.published()) {
             return Err(TieringError::Outdated);
@@ -103,12 +109,14 @@ impl CheckpointCheckResult {
         Ok(())
     }
 
-    /// Whether a full checkpoint is due at once: the newest state is damaged, or all states depend on one dump.
+    /// Whether a full checkpoint is due at once: the newest checkpoint or restore point is damaged, or all checkpoints
+    /// depend on the same catalog dump.
     pub(super) fn lacks_dump(&self, round: &TieringTaskRound<'_>) -> bool {
         self.damage.is_some() || wants_spare(round) && !self.found.is_empty() && self.spare(round).is_none()
     }
 
-    /// Whether the next checkpoint should be full, so that the spare stops holding deleted blocks.
+    /// Whether the next checkpoint should be full, so that the outdated spare checkpoint is replaced and stops
+    /// retaining deleted blocks.
     pub(super) fn has_old_spare(&self, round: &TieringTaskRound<'_>) -> bool {
         self.extra_spare(round).is_some_and(|spare| {
             let time = Some(Duration::from_secs(spare.time));
@@ -116,7 +124,8 @@ impl CheckpointCheckResult {
         })
     }
 
-    /// Whether a checkpoint is damaged, or may hold deleted blocks. An idle cluster continues until none is left.
+    /// Whether some checkpoint is damaged, or may retain deleted blocks. Even an idle cluster stores periodic
+    /// checkpoints until no such checkpoint is left.
     pub(super) fn has_outdated(&self, round: &TieringTaskRound<'_>) -> bool {
         let may_wait = !self.has_old_spare(round) && self.found.iter().all(|found| !found.has_gaps);
         let excused = self.extra_spare(round).filter(|_| may_wait);
@@ -128,21 +137,23 @@ impl CheckpointCheckResult {
     /// last one from before a loss of blocks. A purge drops these too.
     pub(super) fn keeps(&self, round: &TieringTaskRound<'_>, begun: CommandPosition) -> bool {
         let intact = self.found.iter().find(|found| found.base.is_some());
-        // An unreadable checkpoint may or may not lack blocks, so it neither is dropped nor displaces a readable one.
+        // Keep both the newest checkpoint that isn't known to lack blocks and the newest such intact one. An unreadable
+        // checkpoint may or may not lack blocks, so it must neither be dropped nor displace a readable one.
         let mut gapless = self.found.iter().filter(|it| !it.has_gaps && round.tier.purge_wanted <= round.tier.purged);
         let newest = gapless.clone().next();
         let complete = gapless.find(|found| found.base.is_some());
         [intact, self.spare(round), newest, complete].into_iter().flatten().any(|found| found.checkpoint.begun == begun)
     }
 
-    /// The newest intact checkpoint of this epoch that shares no chunk with the newest intact one.
+    /// Finds the spare checkpoint: the newest intact one of this epoch that builds on a different catalog dump than the
+    /// newest intact checkpoint does.
     fn spare(&self, round: &TieringTaskRound<'_>) -> Option<&CheckedCheckpoint> {
         let mut intact = self.found.iter().filter(|it| it.base.is_some() && it.checkpoint.epoch == round.tier.epoch);
         let newest = intact.next().filter(|_| wants_spare(round))?;
         intact.find(|found| found.base != newest.base)
     }
 
-    /// The spare, if it is kept in addition to the configured number of checkpoints.
+    /// The spare checkpoint, if it is kept in addition to the configured number of checkpoints.
     fn extra_spare(&self, round: &TieringTaskRound<'_>) -> Option<Checkpoint> {
         let spare = self.spare(round)?.checkpoint;
         self.found.iter().skip(round.policy.checkpoints_kept).any(|found| found.checkpoint == spare).then_some(spare)
@@ -153,14 +164,15 @@ const fn wants_spare(round: &TieringTaskRound<'_>) -> bool {
     round.policy.checkpoints_kept > 1
 }
 
-/// A checkpoint, or else a restore point, with the key of its manifest.
+/// A checkpoint to be checked, or a restore point if `checkpoint` is `None`, with its manifest and the manifest's key.
 struct CheckpointCheckTarget {
     checkpoint: Option<Checkpoint>,
     key: String,
     manifest: Option<BackupManifest>,
 }
 
-/// The published checkpoints, newest first, and the newest restore point if it is later than all of them.
+/// Reads the manifests of the published checkpoints, newest first, and of the newest restore point if it is later than
+/// all of them.
 async fn read_states(
     round: &TieringTaskRound<'_>,
     newest: &Checkpoint,
@@ -190,8 +202,9 @@ async fn read_states(
     Ok(states)
 }
 
-/// The time between two checks: an hour by default, unless the scrub period is shorter.
+/// The number of beats between two periodic checks of the checkpoints: an hour by default. A shorter scrub interval
+/// overrides it.
 const PERIOD_BEATS: u32 = 36_000;
 
-/// The age at which an outdated spare is replaced: a day by default.
+/// The age in beats at which an outdated spare checkpoint is replaced: a day by default.
 const SPARE_BEATS: u32 = 864_000;

@@ -14,7 +14,7 @@ impl CommandWriter {
     /// After an error, any of the commands may have been carried out.
     pub(crate) async fn run_many(&self, commands: &[Command]) -> Result<Vec<CompletedWrite>, WriteError> {
         let mut done = Vec::with_capacity(commands.len());
-        // Leave most permits free for other writes.
+        // Take at most a quarter of the write permits at a time, to leave room for other writes.
         for group in commands.chunks((self.limits.puts_max / 4).max(1)) {
             done.extend(self.run_group(group).await?);
         }
@@ -25,7 +25,8 @@ impl CommandWriter {
         self.pass_fences().await?;
         let _permits = self.puts.acquire_many(commands.len() as u32).await.map_err(|_| WriteError::Stopping)?;
         let now = self.now();
-        // If the queue is too full, each command waits for its own slot.
+        // Reserve queue slots for all commands at once. If the queue is too full for that, each command waits for its
+        // own slot.
         let mut slots = self.commands.try_reserve_many(commands.len()).ok();
         let mut begun = Vec::with_capacity(commands.len());
         let mut ready = Vec::with_capacity(commands.len());
@@ -43,7 +44,7 @@ impl CommandWriter {
             begun.push((machine, step, outcome));
         }
         drop(slots);
-        // The first command wakes the batching task, so no other work comes in between.
+        // Send all commands back to back, so that they share a log entry: the first one wakes the batching task.
         ready.into_iter().for_each(|(slot, queued)| slot.send(queued));
         let mut rest = Vec::with_capacity(begun.len());
         for (mut machine, mut step, outcome) in begun {

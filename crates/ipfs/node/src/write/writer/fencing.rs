@@ -8,7 +8,7 @@ use blockraft_node_core::member::write_machine::CompletedWrite;
 use crate::write::writer::CommandWriter;
 
 impl CommandWriter {
-    /// Fails if this node is superseded, or if its cluster was replaced.
+    /// Fails if this node has been removed from the cluster, or if another cluster has taken over the bucket.
     pub(super) async fn pass_fences(&self) -> Result<(), WriteError> {
         match self.removal_fence.superseded_by() {
             Some(_) => Err(SUPERSEDED),
@@ -16,7 +16,8 @@ impl CommandWriter {
         }
     }
 
-    /// The result of a write as its caller may see it.
+    /// Passes on the result of a write, unless this node has been removed from the cluster. In that case a success is
+    /// reported as an unknown outcome.
     pub(super) fn unless_superseded(
         &self,
         result: Result<CompletedWrite, WriteError>,

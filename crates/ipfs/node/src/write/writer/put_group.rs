@@ -1,8 +1,9 @@
 //! Puts of several blocks from one caller.
 //!
-//! Small blocks take their steps in groups, with one lookup, one admission and one timer. A group splits where some blocks
-//! would delay the others: into new and present blocks, and into those with and without a payload to replicate. The puts
-//! continue alone once a block is slow to reach its quorum, or if the first entry doesn't settle them.
+//! Small blocks are processed in groups, which share one catalog lookup, one write permit and one timer. A group splits
+//! where some blocks would delay the others: into new and present blocks, and into those with and without a payload to
+//! replicate. The puts continue individually if a block is slow to reach its quorum, or if the first log entry doesn't
+//! decide their outcome.
 
 use core::time::Duration;
 use std::sync::Arc;
@@ -33,18 +34,20 @@ use crate::write::rounds::WriteRoundGuard;
 /// An upload makes many calls at once, so with a higher limit it would leave no capacity for other writers.
 pub(crate) const CONCURRENCY_MAX: usize = 64;
 
-/// How long the blocks of a group wait for each other on their way to a quorum.
+/// The maximum time that the puts of a group wait for each other's blocks to reach a quorum, before continuing
+/// individually.
 const TOGETHER_TIME_MAX: Duration = Duration::from_millis(100);
 
-/// One put of a call.
+/// One block of a `put_many` call.
 struct PutItem {
-    /// The position among the call's blocks.
+    /// The block's index in the caller's list.
     index: usize,
     request_id: Option<RequestId>,
     block: Block,
 }
 
-/// Admitted puts, of which all or none replicate a payload first.
+/// A group of puts that have their write permit. Either all of them replicate a payload before their log entry, or none
+/// does.
 #[derive(Default)]
 struct AdmittedPuts {
     items: Vec<PutItem>,
@@ -82,7 +85,7 @@ impl CommandWriter {
         })
     }
 
-    /// Puts each block alone.
+    /// Puts each block individually, without grouping.
     async fn put_each(&self, reader: &BlockReader, items: Vec<PutItem>) -> Vec<PutReply> {
         if items.is_empty() {
             return Vec::new();
@@ -108,7 +111,7 @@ impl CommandWriter {
             replies.extend(if present.is_empty() {
                 self.put_group(reader, new, Vec::new(), Instant::now()).await
             } else {
-                // Boxed, or every call would have a larger future.
+                // Box this rarer case, so that it doesn't enlarge the future of every call.
                 let new = self.put_group(reader, new, Vec::new(), Instant::now());
                 Box::pin(both(new, self.put_present(reader, present))).await
             });
@@ -117,7 +120,8 @@ impl CommandWriter {
     }
 
     async fn put_present(&self, reader: &BlockReader, items: Vec<PutItem>) -> Vec<PutReply> {
-        // Without a session, these puts need only a read index, and no log entry.
+        // Without a session, a put of a present block needs only a read index and no log entry, so don't group such
+        // puts.
         if items.iter().any(|item| item.request_id.is_none()) {
             return self.put_each(reader, items).await;
         }
@@ -136,7 +140,7 @@ impl CommandWriter {
     ) -> Vec<PutReply> {
         let Some(longest) = items.iter().map(|item| item.block.bytes().len()).max() else { return Vec::new() };
         let bytes: usize = items.iter().map(|item| item.block.bytes().len().max(1)).sum();
-        // The load that the last of these puts would meet.
+        // Choose the inlining limit for the load that the last put of the group would see.
         let inline_bytes_max = self.inline_bytes_max_beside(items.len() - 1, bytes - longest);
         let waiting_since = Instant::now();
         let _permit = match self.admit_puts(reader, items.len() as u32, bytes as u32).await {
@@ -162,7 +166,7 @@ impl CommandWriter {
         both(self.put_part(reader, direct, now, begun), self.put_part(reader, spreading, now, begun)).await
     }
 
-    /// Takes all steps after the admission.
+    /// Performs the remaining steps of a group of puts that have their write permit.
     async fn put_part(
         &self,
         reader: &BlockReader,
@@ -174,7 +178,7 @@ impl CommandWriter {
         if items.is_empty() {
             return Vec::new();
         }
-        // The round and the data plane's leases last until the puts are over.
+        // Keep the round's guard and the data plane's payload guard until the puts have finished.
         let (_round, _hold, mut open) = self.replicate_group(&mut machines).await;
         if !machines.iter().any(|(_, step)| matches!(step, WriteStep::Spread(_))) {
             self.submit_group(&mut machines, &items).await;
@@ -198,7 +202,8 @@ impl CommandWriter {
             .collect()
     }
 
-    /// Starts all steps that replicate a block, and replaces those that finish soon with their next steps.
+    /// Starts replicating the blocks of a group, and advances the state machines of the puts that finish within a short
+    /// wait.
     async fn replicate_group(
         &self,
         machines: &mut [(WriteMachine, WriteStep)],
@@ -245,7 +250,8 @@ impl CommandWriter {
         self.follow((machine, step), Some(put)).await
     }
 
-    /// Performs all steps that submit a command, and replaces them with the next steps.
+    /// Submits the commands of all puts that are ready for their log entry, and advances their state machines with the
+    /// outcomes.
     async fn submit_group(&self, machines: &mut [(WriteMachine, WriteStep)], items: &[PutItem]) {
         let begun = Instant::now();
         let command = |((_, step), item): (&(WriteMachine, WriteStep), &PutItem)| match step {
@@ -286,7 +292,8 @@ impl CommandWriter {
             }
         };
         let _all_or_late = timeout_at(deadline, all).await;
-        // A later entry may be settled while an earlier entry is still under way.
+        // After a timeout, still collect the outcomes that have arrived: a later entry may be decided while an earlier
+        // one is in flight.
         let late = awaited.iter_mut().skip(outcomes.len()).map(|outcome| outcome.try_recv().unwrap_or(LATE));
         outcomes.extend(late);
         outcomes

@@ -33,7 +33,9 @@ impl CommandWriter {
             let mut puts = Vec::new();
             let mut request_id = request_id;
             for (block, signal) in blocks.iter().zip(&signals) {
-                // The command would find a present block even after a failed put, and the copies may be damaged.
+                // For a block that is already in the catalog, wait until its put has finished, not just until it is
+                // queued. The command would succeed even after a failed put, although the block's copies may be
+                // damaged.
                 let queued = (!reader.sees(block.multihash())).then_some(signal);
                 puts.push(async move {
                     self.perform(Some(request_id), PutRequest { block, reader, queued })

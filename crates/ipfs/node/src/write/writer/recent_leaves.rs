@@ -47,7 +47,8 @@ impl fmt::Debug for RecentLeaves {
     }
 }
 
-/// A block is decoded only if a data field fills it, so no links are ever collected here.
+/// Whether the block is a dag-pb node without links. It is decoded only if it consists of a single data field, so no
+/// link list is ever allocated.
 fn is_leaf(block: &Block) -> bool {
     let Some((&DATA_TAG, field)) = block.bytes().split_first() else { return false };
     unsigned_varint::decode::usize(field).is_ok_and(|(length, data)| length == data.len())
@@ -57,5 +58,6 @@ fn is_leaf(block: &Block) -> bool {
 /// The protobuf tag of a dag-pb node's data field.
 const DATA_TAG: u8 = 0x0a;
 
-/// The capacity of a hash table with 2^17 slots: 28 GiB of content in chunks of 256 KiB.
+/// The maximum number of leaves per generation. It is the capacity of a hash table with 2^17 slots, and covers 28 GiB
+/// of content in chunks of 256 KiB.
 pub(crate) const GENERATION_MAX: usize = 7 << 14;

@@ -53,7 +53,8 @@ pub(super) async fn raise_version<T>(
         let permit = Arc::clone(&permits).acquire_owned().await.expect("the semaphore is never closed");
         let refusal = match proposer.commit(raise(limits), &[], RetrySafety::Safe, permit).await {
             BatchOutcome::Committed { .. } => return info!("all_members_upgraded"),
-            // A leader of 0.7.0 raises the version only while all members are connected.
+            // A leader that runs 0.7.0 refuses to raise the version until all members are connected, so treat its
+            // refusal as temporary.
             BatchOutcome::NotProposed { reason: ProposalRejection::Invalid, leader } => {
                 if Instant::now() >= next_warning {
                     next_warning = Instant::now() + WARNING_PERIOD;
@@ -62,7 +63,8 @@ pub(super) async fn raise_version<T>(
                 BatchOutcome::NotProposed { reason: ProposalRejection::Transferring, leader }
             }
             refusal @ BatchOutcome::NotProposed { .. } => refusal,
-            // Regardless of the outcome of the version raise, the commands weren't sent.
+            // Only the version raise has an unknown outcome. The waiting commands certainly weren't sent, so report
+            // that to their callers.
             BatchOutcome::Unknown { .. } => BatchOutcome::unsent(roles.borrow().leader),
         };
         gathered.extend(core::iter::from_fn(|| queue.try_recv().ok()));

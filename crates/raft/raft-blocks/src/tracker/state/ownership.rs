@@ -1,4 +1,4 @@
-//! A member's knowledge of its store, and the saved record of it.
+//! Whether a member's block store is known to be its own, and the persistent record on which that is based.
 
 use std::io;
 
@@ -8,28 +8,30 @@ use serde::{Deserialize, Serialize};
 /// The record about the store that is saved in the member's directory. Later releases may append fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct OwnershipRecord {
-    /// The label that the store had after the last claim.
+    /// The ownership label that the store had after this member last claimed it.
     pub(crate) label: Option<String>,
     pub(crate) claims: u64,
-    /// Whether the member has run on an unrecognised store since the last claim. A partial refill or a returning volume would
-    /// hide that from the next start.
+    /// Whether the member has run on an unrecognised store since it last claimed one. Without this flag, the next start
+    /// couldn't tell if the store was partly refilled, or the original volume was mounted again.
     pub(crate) has_run_unrecognised: bool,
     /// Whether the member has yet to catch up with the group that it was added to, and to save that state.
     pub(crate) is_joining: bool,
-    /// Whether an adoption at this member has begun, and not ended with all of its blocks.
+    /// Whether an adoption at this member has begun, and none has since completed without skipping a block.
     pub(crate) is_adopting: bool,
-    /// Whether the store was empty when the member got it, or the caller has given up the files that were in it.
+    /// Whether `delete_untracked` is allowed: the store was empty when the member first used it, or the caller has
+    /// called `give_up_untracked`.
     pub(crate) may_delete_untracked: bool,
 }
 
 impl OwnershipRecord {
-    /// `None` for a new directory.
+    /// Decodes the saved record. Returns `None` if the member's directory is new.
     pub(crate) fn decode(saved: Option<&[u8]>) -> io::Result<Option<Self>> {
         let unknown = || io::Error::other("the file `store-record` is from a newer release: upgrade this member");
         match saved {
             Some([]) => Ok(None),
             None => Ok(Some(Self::default())),
-            // The record of release 0.7.0 lacks the last field.
+            // Append a zero byte, so that a record from release 0.7.0, which lacks the last field, decodes with that
+            // field false.
             Some([VERSION, rest @ ..]) => postcard::from_bytes(&[rest, &[0]].concat()).map(Some).map_err(|_| unknown()),
             Some(_) => Err(unknown()),
         }
@@ -39,7 +41,7 @@ impl OwnershipRecord {
         postcard::to_vec(&(VERSION, self)).map_err(io::Error::other)
     }
 
-    /// The label for the next claim.
+    /// The ownership label to write when the member next claims its store. It differs for every claim.
     pub(crate) fn next_label(&self, member: &StoreAttachment) -> String {
         let mark = if member.takes_over_store { TAKEN_OVER } else { "" };
         format!("{LABEL_START}{} member {} claim {}{mark}", member.group, member.member, self.claims + 1)
@@ -50,14 +52,15 @@ impl OwnershipRecord {
         self.is_adopting || !self.may_delete_untracked
     }
 
-    /// The store isn't the one that the member has claimed, so it may have any files.
+    /// Records that the member is running on a store that it hasn't claimed. Such a store may contain anyone's files,
+    /// so untracked ones must not be deleted.
     pub(crate) const fn note_unrecognised_store(&mut self) {
         self.has_run_unrecognised = true;
         self.may_delete_untracked = false;
     }
 }
 
-/// The group that a label names.
+/// Extracts the group's id from a store's ownership label.
 pub(crate) fn group_of(label: &str) -> Option<&str> {
     label.strip_prefix(LABEL_START)?.split(' ').next()
 }
@@ -83,7 +86,7 @@ pub(crate) enum StoreOwnershipVerdict {
     /// blocks.
     #[default]
     Recognised,
-    /// The store has no label to go by, and hasn't been asked for its blocks yet.
+    /// The store has no ownership label, and hasn't yet been checked for the blocks that it should have.
     Undecided,
     /// The store may not be the member's own. None of its copies counts until it is verified, and the member never
     /// confirms that it lacks a block.

@@ -1,4 +1,4 @@
-//! The pending blocks, in the order of their puts.
+//! The queue of committed blocks that are waiting to be written to the store, in the order of their puts.
 
 use std::collections::BTreeMap;
 
@@ -7,12 +7,13 @@ use crate::key::Key;
 
 pub(crate) struct PendingWrites<Block> {
     pub(crate) blocks: BTreeMap<Key, PendingWrite<Block>>,
-    /// The keys by their numbers, which is the order of their puts.
+    /// The keys by sequence number, that is, in the order of their puts.
     pub(crate) order: BTreeMap<u64, Key>,
     pub(crate) next_number: u64,
     pub(crate) bytes: usize,
     pub(crate) bytes_max: usize,
-    /// The blocks in the next write. It is 1 after the store has refused one, and doubles with each success.
+    /// The maximum number of blocks in the next write to the store. It drops to 1 when the store is full, and doubles
+    /// with each successful write.
     pub(crate) batch_blocks: usize,
 }
 
@@ -42,7 +43,7 @@ impl<Block> PendingWrites<Block> {
         self.blocks.get(key).map(|entry| &entry.block)
     }
 
-    /// Whether the blocks wait for space in the store.
+    /// Whether the store recently refused a write for lack of space, and the batch size hasn't recovered since.
     pub(crate) const fn is_refused(&self) -> bool {
         self.batch_blocks < PAGE_KEYS
     }
@@ -73,6 +74,6 @@ impl<Block> PendingWrites<Block> {
     }
 }
 
-/// The minimum limit on the bytes of pending blocks. It must exceed what the log can accept before the members learn
-/// that a store is full.
+/// The default limit on the total size of the blocks waiting to be written to the store; a large log size setting
+/// raises it. It must exceed what the log can accept before the members learn that a store is full.
 pub(crate) const PENDING_BYTES_MAX: usize = 1 << 30;

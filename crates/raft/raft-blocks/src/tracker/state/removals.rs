@@ -1,22 +1,23 @@
-//! The deletes that wait for a save, or for the removal of their files.
+//! Tracks deleted blocks that wait for the member's state to be saved, or for their files to be removed.
 
 use std::collections::BTreeSet;
 
 use crate::key::Key;
 
 pub(crate) struct PendingBlockRemovals {
-    /// Deleted since the last save began.
+    /// The blocks deleted since the last save of the member's state began.
     pub(crate) unsaved: BoundedMultihashSet,
-    /// Deleted before the running save began.
+    /// The blocks deleted before the currently running save of the member's state began.
     pub(crate) saving: BoundedMultihashSet,
     /// Deleted blocks that no saved state lists any more, and that haven't been considered for removal since.
     pub(crate) saved: BoundedMultihashSet,
     /// Where the scan of all deleted keys continues.
     pub(crate) scan: Option<RemovalScan>,
-    /// Whether the saved state names files as deleted that are gone. A start would delete them again, even if someone has put
-    /// them back to adopt them.
+    /// Whether the saved state still lists already removed files as due for removal. The next start would delete them
+    /// again, even if someone has put them back in order to adopt them.
     pub(crate) has_stale_rows: bool,
-    /// Rises when a call that deletes files begins, and when it ends.
+    /// A counter that is incremented when a removal of files begins, and again when it ends. It is odd while one is
+    /// running.
     pub(crate) events: u64,
 }
 
@@ -24,7 +25,7 @@ pub(crate) struct RemovalScan {
     pub(crate) after: Option<Key>,
 }
 
-/// A set in limited memory. Once it has overflowed, it contains everything.
+/// A set of multihashes with a size limit. Once it has overflowed, `contains` returns true for every multihash.
 #[derive(Default)]
 pub(crate) struct BoundedMultihashSet {
     pub(crate) known: BTreeSet<Key>,
@@ -80,5 +81,5 @@ pub(crate) fn multihash_of(key: &Key) -> Key {
     Key::new(key.split().1)
 }
 
-/// About 16 MiB for each set.
+/// The maximum number of multihashes in a `BoundedMultihashSet`, which then takes about 16 MiB.
 pub(crate) const MULTIHASHES_MAX: usize = 1 << 18;

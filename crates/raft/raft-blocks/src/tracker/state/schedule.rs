@@ -10,23 +10,23 @@ use tokio::time::Instant;
 pub(crate) enum StoreJob {
     /// Put pending blocks into the store.
     Store,
-    /// Delete files.
+    /// Remove the files of deleted blocks from the store.
     Remove,
-    /// Flush the store, and then write the sealed rows.
+    /// Flush the store, and then write the block list's sealed changes to the table.
     Flush,
     /// Have the member save its state.
     Save,
-    /// Ask a store without a label whether it has any of the blocks.
+    /// Decide whether an unlabelled store is the member's own, by checking whether it has any of the expected blocks.
     Identify,
     /// Wait until the member has applied what was committed before its start.
     CatchUp,
-    /// Look for a page of blocks in the store.
+    /// Check whether the store has the next page of listed blocks, as part of the startup check.
     Check,
     /// Record that the member has joined its group.
     Join,
     /// Label the store as the member's own.
     Claim,
-    /// Get blocks from peers for the reads to which the store doesn't respond.
+    /// Fetch blocks from peers for reads that timed out in the local store.
     Relay,
     /// Warn of the blocks that no peer has supplied, and ask for them again.
     Retry,
