@@ -108,13 +108,13 @@ impl Walk {
     /// Reads the code that begins with `word` at `at`; returns the index after it.
     fn word(&mut self, tokens: &[TokenTree], at: usize, word: &Ident) -> usize {
         let before = at.checked_sub(1).and_then(|before| tokens.get(before));
-        let should_continue = match before {
+        let continues_path = match before {
             // `<T as Trait>::name`, `$crate::name` and `pub(in path)` begin no new path.
             Some(TokenTree::Punct(punct)) => matches!(punct.as_char(), ':' | '$') && !is_type_colon(tokens, at),
             Some(TokenTree::Ident(keyword)) => keyword == "in" && word == "crate",
             _ => false,
         };
-        if should_continue { skip_path(tokens, at) } else { self.path(&[], tokens, at) }
+        if continues_path { skip_path(tokens, at) } else { self.path(&[], tokens, at) }
     }
 
     /// Reads a path, or the tree of a `use`, that begins at `at` and continues `prefix`.

@@ -322,7 +322,7 @@ impl MemberPool {
         // Background requests take no permit. Writes stuck at a deposed leader may hold all permits, and only a
         // background request can discover the new leader and end their wait.
         let permit_count = u32::from(kind != RequestKind::Background);
-        let _request_id = tokio::select! {
+        let _permit = tokio::select! {
             permit = self.request_permits.acquire_many(permit_count) => permit,
             () = sleep_until(deadline) => return Err(AttemptError::Later(MemberFailureKind::Busy)),
         };

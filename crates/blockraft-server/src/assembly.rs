@@ -38,7 +38,7 @@ use crate::rebuild::watch::demand_rebuild;
 use crate::rehearsal::{self, ReadOnlyBucketWrapper};
 use crate::scrub_file::ScrubCheckpointFile;
 use crate::settings::{INLINE_BYTES_MAX, Settings};
-use crate::stored_fence::StoredBucketFence;
+use crate::stored_fence::StoredRemovalFence;
 use crate::{address_file, revoked_keys};
 
 /// A started node, with the other parts that were opened for it.
@@ -77,7 +77,7 @@ pub(crate) async fn assemble(
     let file = &directory.identity;
     let config = node_config(directory, settings, raft)?;
     let Identity { cluster, node, incarnation, boot } = config.identity;
-    let stored_fence = StoredBucketFence::read(directory).or_kind(ErrorKind::Storage)?;
+    let stored_fence = StoredRemovalFence::read(directory).or_kind(ErrorKind::Storage)?;
     let limits = StoreLimits { reserve_bytes: settings.disk_reserve_bytes, local_bytes: cold.local_bytes, cache_bytes };
     let reserve_bytes = if custom.stores.blocks.is_some() { 0 } else { limits.reserve_or_default() };
     let mut opener: Arc<dyn BucketOpener> = custom.bucket_opener.unwrap_or_else(|| Arc::new(default_opener.clone()));

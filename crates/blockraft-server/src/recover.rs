@@ -31,7 +31,7 @@ use crate::data_dir::{DataDir, ROLLBACK_VERDICT};
 use crate::file_access::is_present;
 use crate::history::former_members;
 use crate::rebuild::previous_stores;
-use crate::stored_fence::{self, StoredBucketFence};
+use crate::stored_fence::{self, StoredRemovalFence};
 use crate::{durable_file, expiry_pause, location, rehearsal, rollback_verdict};
 
 /// A summary of the cluster state that a stopped node's data directory contains.
@@ -199,7 +199,7 @@ pub async fn recover(path: &Path, lost: &BTreeSet<NodeId>) -> Result<RecoveryOut
             "node {by} has seen this node further ahead than its data directory is: recover node {by}, or name it as lost too"
         );
     }
-    if let Some(by) = StoredBucketFence::read(&directory)?.by.filter(|by| !lost.contains(by)) {
+    if let Some(by) = StoredRemovalFence::read(&directory)?.by.filter(|by| !lost.contains(by)) {
         bail!("node {by} has reported this node as removed: use the cluster of node {by}, or name it as lost too");
     }
     let genesis = directory.identity.genesis();
@@ -264,7 +264,7 @@ pub fn is_rehearsal(path: &Path) -> Result<bool, anyhow::Error> {
 #[doc(hidden)]
 pub fn fenced_by(path: &Path) -> Result<Option<NodeId>, anyhow::Error> {
     let directory = DataDir::open(path)?;
-    Ok(StoredBucketFence::read(&directory)?.by)
+    Ok(StoredRemovalFence::read(&directory)?.by)
 }
 
 /// Lets a stopped node rejoin its cluster after a mistaken forced recovery of another node has

@@ -16,21 +16,21 @@ use crate::data_dir::DataDir;
 use crate::durable_file;
 
 /// The state of the removal fence, as read from the data directory at startup.
-pub(crate) struct StoredBucketFence {
+pub(crate) struct StoredRemovalFence {
     /// The voter that reported the node as removed.
     pub(crate) by: Option<NodeId>,
     path: PathBuf,
-    write_failure_response: BTreeSet<NodeId>,
+    undone: BTreeSet<NodeId>,
 }
 
-impl StoredBucketFence {
+impl StoredRemovalFence {
     pub(crate) fn read(directory: &DataDir) -> Result<Self, anyhow::Error> {
         let path = directory.path().join(fence_file::NAME);
         let by = fence_file::decode(fs::read(&path)).with_context(|| format!("reading {}", path.display()))?;
         let other = path.with_file_name(lifted_fence_file::NAME);
-        let write_failure_response =
+        let undone =
             lifted_fence_file::decode(fs::read(&other)).with_context(|| format!("reading {}", other.display()))?;
-        Ok(Self { by, path, write_failure_response })
+        Ok(Self { by, path, undone })
     }
 
     /// Restores the stored state into a starting node's `fence`, and installs the callbacks that save later changes to
@@ -39,7 +39,7 @@ impl StoredBucketFence {
         let path = self.path.clone();
         fence.restore(self.by, move |bytes| durable_file::replace(&path, bytes));
         let path = self.path.with_file_name(lifted_fence_file::NAME);
-        fence.restore_undone(self.write_failure_response.clone(), move |bytes| durable_file::replace(&path, bytes));
+        fence.restore_undone(self.undone.clone(), move |bytes| durable_file::replace(&path, bytes));
     }
 }
 

@@ -190,11 +190,11 @@ fn quorum_alone(simulation: &mut Simulation, rng: &mut SeededRng) -> Result<(), 
     node_indices.sort_by_key(|node_index| !rotting.contains(node_index));
     let mut alone: Vec<usize> = Vec::new();
     for node_index in &node_indices {
-        let should_continue = |other: usize| {
+        let stays_up = |other: usize| {
             let is_whole = members[other].is_living() && !env.shadows.is_recovering(other);
             other != *node_index && is_whole && !alone.contains(&other)
         };
-        if nemesis.admin.is_quorum(env, members, should_continue) {
+        if nemesis.admin.is_quorum(env, members, stays_up) {
             alone.push(*node_index);
         }
     }

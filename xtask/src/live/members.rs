@@ -249,7 +249,7 @@ impl Members {
     }
 
     /// Records that the node at `index` was removed, and kills the process. The node never becomes a member again.
-    pub fn release_held(&mut self, index: usize) {
+    pub fn let_go(&mut self, index: usize) {
         self.kill(index);
         self.gone.insert(index);
     }

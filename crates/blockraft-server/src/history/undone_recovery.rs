@@ -205,9 +205,9 @@ mod tests {
     #[test]
     fn only_a_former_member_that_has_undone_the_recovery_and_knows_a_leader_fences() {
         let recovered = report(NodeId(1), Term(TERMS_AHEAD + 3), &[1], Some(NodeId(1)));
-        let fences = |leader: Option<NodeId>, write_failure_response: &[NodeId]| {
+        let fences = |leader: Option<NodeId>, undone: &[NodeId]| {
             let mut former = report(NodeId(2), Term(3), &[1, 2, 3], leader);
-            former.undone_recoveries = write_failure_response.to_vec();
+            former.undone_recoveries = undone.to_vec();
             supersedes(&former, &recovered)
         };
         assert!(fences(Some(NodeId(2)), &[NodeId(1)]));

@@ -255,8 +255,8 @@ async fn a_takeover_is_undone_only_if_the_new_cluster_is_stopped_and_has_not_ado
     let opener = s3_opener(S3Settings::new());
     let bucket = original.with_bucket().bucket.unwrap();
     let undo = async |seconds: u64, accepts_loss: bool| {
-        let write_failure_response = takeover(seconds).undo(&*opener, &bucket, accepts_loss).await;
-        write_failure_response.map_or_else(|error| error.to_string(), |()| "undone".to_owned())
+        let undone = takeover(seconds).undo(&*opener, &bucket, accepts_loss).await;
+        undone.map_or_else(|error| error.to_string(), |()| "undone".to_owned())
     };
     assert!(undo(0, true).await.contains("no takeover"));
 

@@ -14,15 +14,15 @@ impl PendingHandshakes {
     /// Admits a handshake, and returns a receiver that resolves if the handshake is evicted. At the limit, the source
     /// with the most handshakes loses its oldest.
     pub(crate) fn admit(&mut self, ip: Option<IpAddr>) -> oneshot::Receiver<()> {
-        self.0.retain(|(_, index)| !index.is_closed());
+        self.0.retain(|(_, evict)| !evict.is_closed());
         if self.0.len() >= ARRIVALS_MAX {
             let mut counts = HashMap::<_, usize>::new();
             self.0.iter().for_each(|(source, _)| *counts.entry(*source).or_default() += 1);
             let most = counts.values().max();
             self.0.remove(self.0.iter().position(|(source, _)| counts.get(source) == most).unwrap_or_default());
         }
-        let (index, lost) = oneshot::channel();
-        self.0.push((ip.map(source), index));
+        let (evict, lost) = oneshot::channel();
+        self.0.push((ip.map(source), evict));
         lost
     }
 }

@@ -59,7 +59,7 @@ use crate::tls::{HTTP_2, TlsCertificate};
 
 /// The connection settings of one listener.
 #[derive(Clone, Debug)]
-pub(crate) struct ListenerKind {
+pub(crate) struct ListenerSettings {
     pub(crate) scope: AddressScope,
     /// The TLS certificate; `None` for plain HTTP.
     pub(crate) tls: Option<TlsCertificate>,
@@ -71,7 +71,7 @@ pub(crate) struct ListenerKind {
     pub(crate) budget: MemoryBudget,
 }
 
-impl ListenerKind {
+impl ListenerSettings {
     pub(crate) fn new(scope: AddressScope, config: &HttpConfig, budget: MemoryBudget) -> Self {
         Self {
             scope,
@@ -90,7 +90,12 @@ impl ListenerKind {
 /// This future serves each connection itself, and spawns a task for it only at its first request that isn't a health
 /// check. So if the future runs on its own thread, health checks and their TLS handshakes never queue behind transfer
 /// tasks.
-pub(crate) async fn serve(listener: TcpListener, listener_kind: ListenerKind, router: Router, drain: ConnectionDrain) {
+pub(crate) async fn serve(
+    listener: TcpListener,
+    listener_settings: ListenerSettings,
+    router: Router,
+    drain: ConnectionDrain,
+) {
     let mut listener = drain.listener(listener);
     let mut connections = JoinSet::new();
     let (accepted, new_connections) = mpsc::unbounded();
@@ -106,7 +111,7 @@ pub(crate) async fn serve(listener: TcpListener, listener_kind: ListenerKind, ro
     };
     tokio::select! {
         biased;
-        _ = join(accept_all(&mut listener, listener_kind, router, &drain, accepted), running) => return,
+        _ = join(accept_all(&mut listener, listener_settings, router, &drain, accepted), running) => return,
         () = drain.timed_out() => {}
     }
     let advice = "if requests need more time, raise drain_timeout_seconds and your supervisor's stop timeout";
@@ -138,12 +143,12 @@ impl AcceptedConnection {
 /// connection limits cap its length.
 async fn accept_all(
     listener: &mut DrainedListener,
-    listener_kind: ListenerKind,
+    listener_settings: ListenerSettings,
     router: Router,
     drain: &ConnectionDrain,
     connections: mpsc::UnboundedSender<AcceptedConnection>,
 ) {
-    let mut table = ConnectionTable::new(listener_kind.connections_max, ConnectionKind::Regular);
+    let mut table = ConnectionTable::new(listener_settings.connections_max, ConnectionKind::Regular);
     let mut overflow = ConnectionTable::new(OVERFLOW_CONNECTIONS_MAX, ConnectionKind::Overflow);
     while let Some(accepted) = listener.accept().await {
         let (stream, from) = match accepted {
@@ -154,7 +159,7 @@ async fn accept_all(
                 continue;
             }
         };
-        let allowance = if is_trusted(&listener_kind.proxies, from.ip()) {
+        let allowance = if is_trusted(&listener_settings.proxies, from.ip()) {
             PerAddressConnectionLimit::All
         } else {
             PerAddressConnectionLimit::Share
@@ -166,24 +171,24 @@ async fn accept_all(
             permit = overflow.admit(from.ip(), PerAddressConnectionLimit::All).await;
         }
         let Some(permit) = permit else { continue };
-        let proxies = Arc::clone(&listener_kind.proxies);
+        let proxies = Arc::clone(&listener_settings.proxies);
         let is_overflow = permit.handle().is_overflow();
         let peer = RemoteEndpoint {
             address: from.ip(),
-            scope: listener_kind.scope,
+            scope: listener_settings.scope,
             proxies,
             is_overflow,
             has_user_request: Arc::default(),
         };
         let has_user_request = Arc::clone(&peer.has_user_request);
         let router = router.clone();
-        let listener_kind = listener_kind.clone();
+        let listener_settings = listener_settings.clone();
         let drain = drain.clone();
         let serving = Box::pin(async move {
             let handle = permit.handle();
             let ended = tokio::select! {
                 biased;
-                ended = serve_http2(stream, listener_kind, router, permit.handle(), peer, &drain) => ended,
+                ended = serve_http2(stream, listener_settings, router, permit.handle(), peer, &drain) => ended,
                 () = permit.is_needed() => Ok(()),
                 () = drain.unused(&handle) => Ok(()),
             };
@@ -197,7 +202,7 @@ async fn accept_all(
 
 async fn serve_http2(
     stream: TcpStream,
-    listener_kind: ListenerKind,
+    listener_settings: ListenerSettings,
     router: Router,
     handle: Arc<ConnectionHandle>,
     peer: RemoteEndpoint,
@@ -207,8 +212,8 @@ async fn serve_http2(
     let _unchanged = stream.set_nodelay(true);
     let writes = SocketWriteState::default();
     let mut stream = ClientSocket::new(stream, Arc::clone(&handle), writes.clone());
-    let Some(tls) = &listener_kind.tls else {
-        return Ok(serve_http1(stream, router, handle, peer, writes, &listener_kind, drain).await?);
+    let Some(tls) = &listener_settings.tls else {
+        return Ok(serve_http1(stream, router, handle, peer, writes, &listener_settings, drain).await?);
     };
     let mut first = [0];
     timeout(HEADER_TIMEOUT, stream.stream.peek(&mut first)).await??;
@@ -225,9 +230,9 @@ async fn serve_http2(
     // to end unfinished headers.
     stream.get_mut().0.header_timer = (!is_http_2).then(|| HeaderTimer::new(handle.idle_period()));
     if is_http_2 {
-        Ok(http2::serve_http2(stream, router, handle, peer, listener_kind.idle_timeout, drain).await?)
+        Ok(http2::serve_http2(stream, router, handle, peer, listener_settings.idle_timeout, drain).await?)
     } else {
-        Ok(serve_http1(stream, router, handle, peer, writes, &listener_kind, drain).await?)
+        Ok(serve_http1(stream, router, handle, peer, writes, &listener_settings, drain).await?)
     }
 }
 
@@ -238,7 +243,7 @@ async fn serve_http1<S>(
     handle: Arc<ConnectionHandle>,
     peer: RemoteEndpoint,
     writes: SocketWriteState,
-    listener_kind: &ListenerKind,
+    listener_settings: &ListenerSettings,
     drain: &ConnectionDrain,
 ) -> Result<(), hyper::Error>
 where
@@ -271,13 +276,13 @@ where
     });
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
-        .header_read_timeout(listener_kind.idle_timeout)
+        .header_read_timeout(listener_settings.idle_timeout)
         .keep_alive(!is_overflow)
         .max_header_size(header_bytes_max)
         .max_headers(HEADERS_MAX)
         .max_buf_size(READ_BUFFER_BYTES_MAX)
         .serve_connection(
-            TokioIo::new(ReadBudgetStream::new(stream, read_bytes, listener_kind.budget.clone())),
+            TokioIo::new(ReadBudgetStream::new(stream, read_bytes, listener_settings.budget.clone())),
             handler,
         );
     let mut connection = pin!(connection);

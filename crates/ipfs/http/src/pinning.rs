@@ -110,7 +110,7 @@ async fn list(
 ) -> Result<Response, PinningError> {
     let filter = PinListFilter::parse(request.uri().query().unwrap_or_default())?;
     let listing = listing::list(&served.node, &caller.pins(&served.node), &filter).await?;
-    for entry in listing.entries.iter().filter(|entry| entry.status.should_continue()) {
+    for entry in listing.entries.iter().filter(|entry| entry.status.is_unfinished()) {
         // Resume the work here, since the node that began it may be gone.
         let _goes_on = served.active_pins.begin(&served.node, entry.id, entry.pin.owner.as_ref());
     }
@@ -219,7 +219,7 @@ async fn respond(
     let mut entry = PinEntry::read(&served.node, pins, id).await?;
     // Also wait for a complete pin whose size is unknown: another task may have just completed it, and still be
     // measuring it.
-    if (entry.status.should_continue() || (entry.pin.is_complete && !entry.pin.is_measured))
+    if (entry.status.is_unfinished() || (entry.pin.is_complete && !entry.pin.is_measured))
         && let Some(work) = served.active_pins.begin(&served.node, id, entry.pin.owner.as_ref())
     {
         // After the timeout, the work continues in the background.
@@ -233,7 +233,7 @@ async fn respond(
     }
     pins.settle(&entry.pin).await;
     let mut told = entry.to_json(&FetchCapability::of(&served.node));
-    if let Some(obstacle) = served.active_pins.obstacle(id).filter(|_| entry.status.should_continue()) {
+    if let Some(obstacle) = served.active_pins.obstacle(id).filter(|_| entry.status.is_unfinished()) {
         told["info"]["status_details"] = format!("pinning resumes when the bucket is available: {obstacle}").into();
     }
     if let Some(ignored) = ignored {

@@ -17,7 +17,7 @@ use crate::active_denylist::ActiveDenylist;
 use crate::api_origin::admitting;
 use crate::bandwidth::BandwidthMeter;
 use crate::caller::AddressScope;
-use crate::connections::ListenerKind;
+use crate::connections::ListenerSettings;
 use crate::connections::admission::{self, RequestSlots, RoutePurpose};
 use crate::connections::buffering::ResponseBuffers;
 use crate::connections::drain::ConnectionDrain;
@@ -195,8 +195,9 @@ impl Server {
         let drain = self.drain.clone();
         let serve = async |listener: Option<BoundListener>, router: Router| {
             if let Some(BoundListener { socket, address_scope }) = listener {
-                let listener_kind = ListenerKind::new(address_scope, config, self.served.node.memory_budget().clone());
-                connections::serve(socket, listener_kind, router, drain.clone()).await;
+                let listener_settings =
+                    ListenerSettings::new(address_scope, config, self.served.node.memory_budget().clone());
+                connections::serve(socket, listener_settings, router, drain.clone()).await;
             }
             std::future::pending::<()>().await;
         };

@@ -25,7 +25,7 @@ impl DecayingEstimate {
     }
 
     pub(crate) const fn decay(&mut self) {
-        self.ticks -= self.ticks.div_ceil(FADING);
+        self.ticks -= self.ticks.div_ceil(DECAY);
     }
 
     /// Returns a timeout of 1.5 times the estimate, in ticks.
@@ -34,7 +34,7 @@ impl DecayingEstimate {
     }
 }
 
-const FADING: u32 = 8;
+const DECAY: u32 = 8;
 
 #[cfg(test)]
 mod tests {

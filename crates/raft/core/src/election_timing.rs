@@ -27,7 +27,7 @@ pub(crate) struct ElectionTiming {
     campaigns: VecDeque<(CampaignId, u32)>,
     response_times: BTreeMap<NodeId, DecayingEstimate>,
     /// Ticks since the estimates last decayed.
-    unfaded_ticks: u32,
+    undecayed_ticks: u32,
 }
 
 impl ElectionTiming {
@@ -44,18 +44,18 @@ impl ElectionTiming {
         if self.ticks_max == 0 {
             return false;
         }
-        self.unfaded_ticks += 1;
-        if self.unfaded_ticks < self.ticks_max {
+        self.undecayed_ticks += 1;
+        if self.undecayed_ticks < self.ticks_max {
             return false;
         }
-        self.unfaded_ticks = 0;
+        self.undecayed_ticks = 0;
         self.response_times.values_mut().chain([&mut self.writes]).for_each(DecayingEstimate::decay);
         true
     }
 
     /// Whether the estimates decayed with the last tick.
     pub(crate) const fn has_just_decayed(&self) -> bool {
-        self.ticks_max > 0 && self.unfaded_ticks == 0
+        self.ticks_max > 0 && self.undecayed_ticks == 0
     }
 
     /// Returns the estimated response time of `from`. For a vote request, that includes the time to sync the vote to

@@ -141,7 +141,7 @@
 //!    No term and no vote changes.
 //! 2. A member that recently heard from a leader refuses (`Raft::receive_vote_request`, thesis 4.2.3). Other members
 //!    agree if they haven't voted for another candidate and the candidate's log is not older than their own
-//!    (`Member::respond_to_vote`).
+//!    (`MemberState::respond_to_vote`).
 //! 3. With a majority, `Candidate::begin_vote` enters the next term, votes for the candidate itself and requests real
 //!    votes. Until the term and vote are durable, no request or response is sent, and the candidate's own vote isn't
 //!    counted.
@@ -156,7 +156,7 @@
 //! 2. `Leader::change_members` begins a change only when an entry of the leader's term is committed, no other change is
 //!    in progress, the promoted members have caught up, and the new majorities are reachable. `reconfiguration::plan`
 //!    makes the joint configuration.
-//! 3. The joint configuration takes effect immediately (`Member::append_all`), on the leader and on each follower that
+//! 3. The joint configuration takes effect immediately (`MemberState::append_all`), on the leader and on each follower that
 //!    appends the entry; a truncation restores the previous configuration. Every `VoterSet` now needs both
 //!    majorities.
 //! 4. Once the joint configuration is committed, the present or a later leader appends the configuration without the
@@ -169,11 +169,11 @@
 //!
 //! | property | enforced by |
 //! |---|---|
-//! | Election Safety (5.2): one leader per term | `Member` forgets a vote only when the term grows, and seals every message that names a term until the term is durable; `VoterSet` computes majorities |
+//! | Election Safety (5.2): one leader per term | `MemberState` forgets a vote only when the term grows, and seals every message that names a term until the term is durable; `VoterSet` computes majorities |
 //! | Leader Append-Only (5.3) | only `Follower::append` truncates |
 //! | Log Matching (5.3) | `match_prev` and `merge` of `follower.rs`, by terms; chain digests prove the match where they are held |
-//! | Leader Completeness (5.4) | `Member::respond_to_vote` compares logs; `Leader::advance_commit` never commits an entry of an older term by counting |
-//! | State Machine Safety (5.4.3) | `Member::commit_to` and `Member::truncate_from` assert it; `Member::take_committed` returns only durable entries |
+//! | Leader Completeness (5.4) | `MemberState::respond_to_vote` compares logs; `Leader::advance_commit` never commits an entry of an older term by counting |
+//! | State Machine Safety (5.4.3) | `MemberState::commit_to` and `MemberState::truncate_from` assert it; `MemberState::take_committed` returns only durable entries |
 //! | State Machine Safety after a disk loses acknowledged entries | `LostTailRecovery`, which documents the rule and its proof; script 17 |
 //! | nothing is acknowledged before it is durable | `PersistTracker` numbers the batches, [`MessageAwaitingPersist`] waits |
 //! | any two majorities that could decide at the same time share a member (6) | `Leader::plan_change`, `reconfiguration`, `MembershipHistory` |

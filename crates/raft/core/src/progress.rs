@@ -56,7 +56,7 @@ pub(crate) struct FollowerProgress {
     /// Whether the next acknowledgement should decay the `acknowledged` estimate. It is set periodically, so the
     /// estimate decays with time rather than with the number of fast acknowledgements, and not at all while none
     /// arrives.
-    is_fading: bool,
+    is_decaying: bool,
     /// The unacknowledged entry used to measure acknowledgement time: its stream, its index, and the ticks since it was
     /// sent.
     timed_entry: Option<(ReplicationStreamEpoch, LogIndex, u32)>,
@@ -160,8 +160,8 @@ pub(crate) struct SnapshotNeededError;
 impl FollowerProgress {
     /// The initial progress of a follower, which starts by probing at the end of the log (Raft paper, section 5.3).
     ///
-    /// `response` is the follower's measured response time, used as the first estimate of its acknowledgement time.
-    pub(crate) fn new(last: LogIndex, response: DecayingEstimate) -> Self {
+    /// `response_time` is the follower's measured response time, used as the first estimate of its acknowledgement time.
+    pub(crate) fn new(last: LogIndex, response_time: DecayingEstimate) -> Self {
         Self {
             state: ReplicationState::Probe(ProbeWait::None),
             match_index: LogIndex::ZERO,
@@ -176,8 +176,8 @@ impl FollowerProgress {
             delayed_round: ReadRound(0),
             is_link_busy: false,
             wait: AckWait::default(),
-            acknowledged: response,
-            is_fading: false,
+            acknowledged: response_time,
+            is_decaying: false,
             timed_entry: None,
             timed_round: None,
             must_still_hold: None,
@@ -268,7 +268,7 @@ impl FollowerProgress {
     /// Lets the next acknowledgement decay the acknowledgement time estimate, since a slow follower may have become
     /// fast.
     pub(crate) const fn decay(&mut self) {
-        self.is_fading = true;
+        self.is_decaying = true;
     }
 
     /// Records that the heartbeat of `round` is being sent, and returns the commit index to put in it: at most the
@@ -414,7 +414,7 @@ impl FollowerProgress {
         if let Some((timed, _, ticks)) = self.timed_entry.take_if(|(_, entry, _)| *entry <= match_index)
             && timed == stream
         {
-            if core::mem::take(&mut self.is_fading) {
+            if core::mem::take(&mut self.is_decaying) {
                 self.acknowledged.decay();
             }
             self.acknowledged.raise(ticks);

@@ -174,10 +174,10 @@ impl<'a, A: BlockApp> BlockAdoptionGuard<'a, A> {
     async fn unsettled(&self, cids: Vec<Cid>, start: u64) -> Result<(u64, Vec<(Cid, BlockListStatus)>), BlockError> {
         let select = move |app: &A| {
             let blocks = app.cid_blocks();
-            let standings = cids.into_iter().map(|cid| Ok((cid, list_status(blocks, &cid, start)?)));
-            let mut standings = standings.collect::<io::Result<Vec<_>>>()?;
-            standings.retain(|(_, list_status)| *list_status != BlockListStatus::Settled);
-            Ok::<_, io::Error>((mark(blocks), standings))
+            let statuses = cids.into_iter().map(|cid| Ok((cid, list_status(blocks, &cid, start)?)));
+            let mut statuses = statuses.collect::<io::Result<Vec<_>>>()?;
+            statuses.retain(|(_, list_status)| *list_status != BlockListStatus::Settled);
+            Ok::<_, io::Error>((mark(blocks), statuses))
         };
         Ok(self.node.read_blocking(select).await??)
     }

@@ -17,7 +17,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// Returns the reason, if any, why a member with empty Raft storage must not use this store. Writes nothing.
     pub(crate) fn refusal_reason(&self, member: &NewMemberInfo) -> io::Result<Option<String>> {
         if let Some(label) = self.wait(self.store.owner())?.filter(|label| !label.is_empty()) {
-            return Ok(objection_to_label(&label, member.group.as_deref(), member.takes_over_store));
+            return Ok(label_refusal(&label, member.group.as_deref(), member.takes_over_store));
         }
         let is_unexpected =
             member.bootstraps_implicitly && self.is_durable && self.wait(self.store.has_any()) == Some(true);
@@ -39,7 +39,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
                      this group"
                 ));
             }
-            (Some(label), None) => match objection_to_label(label, Some(&member.group), member.takes_over_store) {
+            (Some(label), None) => match label_refusal(label, Some(&member.group), member.takes_over_store) {
                 Some(refusal_reason) => return refuse(refusal_reason),
                 None => warn!(label, "block_store_of_another_group_claimed"),
             },
@@ -181,7 +181,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
 
 /// Returns the reason, if any, why a new member of `group` must not use a store with the ownership label `label`. A
 /// member about to bootstrap has no `group`, so any label, even a damaged one, is a reason.
-fn objection_to_label(label: &str, group: Option<&str>, takes_over: bool) -> Option<String> {
+fn label_refusal(label: &str, group: Option<&str>, takes_over: bool) -> Option<String> {
     if group.is_some_and(|group| !is_foreign(label, group)) {
         return None;
     }

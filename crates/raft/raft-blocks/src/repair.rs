@@ -99,14 +99,14 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
 type MissingBlocks = BTreeMap<Key, Option<BlockAbsenceVerdict>>;
 
 /// Runs the block repairs for one member's background task.
-pub(crate) struct RepairBatch<B: BlockStoreBackend> {
+pub(crate) struct RepairRunner<B: BlockStoreBackend> {
     replica: Arc<BlockStoreReplica<B>>,
     peers: Arc<Peers>,
     /// The number of blocks fetched since the last time that none was missing; `None` while none is missing.
     fetched: Mutex<Option<usize>>,
 }
 
-impl<B: BlockStoreBackend> RepairBatch<B> {
+impl<B: BlockStoreBackend> RepairRunner<B> {
     pub(crate) fn new(replica: Arc<BlockStoreReplica<B>>, peers: Arc<Peers>) -> Self {
         Self { replica, peers, fetched: Mutex::default() }
     }

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 use tracing::{error, warn};
 
 use crate::backend::{BlockStoreBackend, is_refusal};
-use crate::repair::RepairBatch;
+use crate::repair::RepairRunner;
 use crate::replica::{BlockStoreReplica, needs_restart};
 use crate::rows::KeySet;
 use crate::tracker::StoreJob;
@@ -19,13 +19,13 @@ use crate::tracker::StoreJob;
 pub(crate) struct StoreTask<B: BlockStoreBackend> {
     replica: Arc<BlockStoreReplica<B>>,
     peers: Arc<Peers>,
-    repairs: RepairBatch<B>,
+    repairs: RepairRunner<B>,
 }
 
 impl<B: BlockStoreBackend> StoreTask<B> {
     pub(crate) fn new(replica: Arc<BlockStoreReplica<B>>, peers: Arc<Peers>) -> Self {
         replica.tracker.write().set_has_task(true);
-        Self { repairs: RepairBatch::new(Arc::clone(&replica), Arc::clone(&peers)), replica, peers }
+        Self { repairs: RepairRunner::new(Arc::clone(&replica), Arc::clone(&peers)), replica, peers }
     }
 
     /// Runs the background jobs and repairs. Returns only if the store or the block list has failed.

@@ -46,7 +46,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
             self.offload(|replica| replica.remove_all().and_then(|()| replica.store_pending(u64::MAX)))?;
         } else if self.tracker.read().has_backlog() {
             self.offload(|replica| {
-                while replica.tracker.read().has_backlog() && replica.store_batch(u64::MAX)? == StoreJobOutcome::Batch {
+                while replica.tracker.read().has_backlog() && replica.store_batch(u64::MAX)? == StoreBatchOutcome::Batch
+                {
                 }
                 Ok(())
             })?;
@@ -75,16 +76,16 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     pub(crate) fn store_pending(&self, mark: u64) -> io::Result<bool> {
         loop {
             match self.store_batch(mark)? {
-                StoreJobOutcome::Batch => {}
-                StoreJobOutcome::Nothing => return Ok(true),
-                StoreJobOutcome::Refused => return Ok(false),
+                StoreBatchOutcome::Batch => {}
+                StoreBatchOutcome::Nothing => return Ok(true),
+                StoreBatchOutcome::Refused => return Ok(false),
             }
         }
     }
 
-    fn store_batch(&self, mark: u64) -> io::Result<StoreJobOutcome> {
+    fn store_batch(&self, mark: u64) -> io::Result<StoreBatchOutcome> {
         let _writing = self.writes.lock();
-        let Some(batch) = self.tracker.read().next_batch(mark) else { return Ok(StoreJobOutcome::Nothing) };
+        let Some(batch) = self.tracker.read().next_batch(mark) else { return Ok(StoreBatchOutcome::Nothing) };
         match self.write(self.store.put_logged(&batch.blocks), true) {
             Ok(()) => {
                 let mut tracker = self.tracker.write();
@@ -94,14 +95,14 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
                 if tracker.is_flush_due() {
                     self.wake.notify_one();
                 }
-                Ok(StoreJobOutcome::Batch)
+                Ok(StoreBatchOutcome::Batch)
             }
             Err(error) if is_refusal(&error) => {
                 if self.tracker.write().refused(&batch, &error) {
                     warn!(%error, "block_store_full");
                     self.wake.notify_one();
                 }
-                Ok(StoreJobOutcome::Refused)
+                Ok(StoreBatchOutcome::Refused)
             }
             Err(error) => Err(error),
         }
@@ -169,7 +170,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum StoreJobOutcome {
+enum StoreBatchOutcome {
     Batch,
     Nothing,
     Refused,

@@ -116,7 +116,7 @@ impl BootstrapTask<'_> {
             if elapsed >= ROUND_TIME_MAX || awaited.is_empty() && elapsed >= ROUND_TIME_MIN {
                 return Ok(responses);
             }
-            let Ok(incoming) = timeout_at(next_look(began, elapsed), self.transport.receive()).await else {
+            let Ok(incoming) = timeout_at(next_check(began, elapsed), self.transport.receive()).await else {
                 awaited.iter().for_each(|node| self.ask(*node, number));
                 continue;
             };
@@ -212,7 +212,7 @@ impl BootstrapTask<'_> {
 
 /// Returns when to resend the inquiries that have no response yet: at the next multiple of `ROUND_TIME_MIN` after
 /// `began`.
-fn next_look(began: Instant, elapsed: Duration) -> Instant {
+fn next_check(began: Instant, elapsed: Duration) -> Instant {
     began + ROUND_TIME_MIN * (elapsed.as_millis() / ROUND_TIME_MIN.as_millis() + 1) as u32
 }
 

@@ -46,7 +46,7 @@ impl<A: App> RunningMember<A> {
     pub(crate) async fn until_complete(&self, holders: &RequiredMembers) -> Result<(), Error> {
         let Some(store) = &self.store else { return Ok(()) };
         store.recheck_lost();
-        let first_token = self.health.block_questions.fetch_add(1, Ordering::Relaxed) + 1;
+        let first_token = self.health.block_queries.fetch_add(1, Ordering::Relaxed) + 1;
         let goal = self.committed();
         let mut earlier = BTreeMap::new();
         let mut progressed = Instant::now();
@@ -78,7 +78,7 @@ impl<A: App> RunningMember<A> {
             } else if progressed.elapsed() >= self.request_timeout {
                 return Err(self.refusal(&lacking, has_majority));
             }
-            let question = Message::AskBlocks { token: self.health.block_questions.load(Ordering::Relaxed) };
+            let question = Message::AskBlocks { token: self.health.block_queries.load(Ordering::Relaxed) };
             all.iter()
                 .filter(|id| **id != self.driver.node())
                 .for_each(|id| question.send(*id, self.transport.as_ref()));
@@ -116,14 +116,14 @@ impl<A: App> RunningMember<A> {
         (BlockStatus { applied, report: report.as_ref().map(StoreReport::blocks) }, report)
     }
 
-    /// Builds the messages that report the state of this member's block store. `responses` identifies the peer's query
+    /// Builds the messages that report the state of this member's block store. `in_reply_to` identifies the peer's query
     /// that they respond to, and is `None` for the periodic report.
-    pub(crate) fn store_messages(&self, responses: Option<(BootNonce, u64)>) -> Vec<Message> {
+    pub(crate) fn store_messages(&self, in_reply_to: Option<(BootNonce, u64)>) -> Vec<Message> {
         let (status, report) = self.store_status();
         let full_store = self.store.as_ref().filter(|_| report.as_ref().is_some_and(|report| report.health.is_full));
         let volume = full_store.map(|store| Message::Volume { is_full: store.is_volume_full() });
         let condition = report.map(|report| Message::Store(report.condition()));
-        condition.into_iter().chain(volume).chain([Message::Blocks { status, answers: responses }]).collect()
+        condition.into_iter().chain(volume).chain([Message::Blocks { status, answers: in_reply_to }]).collect()
     }
 
     /// Sends the state of this member's block store to `requester`. A new query also makes the store search for its
@@ -152,9 +152,9 @@ impl<A: App> RunningMember<A> {
 
     /// Records the state of a peer's block store, from a periodic report or from the response to one of this process's
     /// queries.
-    pub(crate) fn take_block_status(&self, from: Peer, status: BlockStatus, responses: Option<(BootNonce, u64)>) {
+    pub(crate) fn take_block_status(&self, from: Peer, status: BlockStatus, in_reply_to: Option<(BootNonce, u64)>) {
         let mut table = self.health.table.lock();
-        let Some((requester, token)) = responses else {
+        let Some((requester, token)) = in_reply_to else {
             table.blocks.extend(status.report.map(|report| (from.node, (from, report.health))));
             return;
         };

@@ -69,7 +69,7 @@ pub(crate) struct PeerHealthTracker {
     pub(crate) news: Notify,
     pub(crate) table: Mutex<HealthTable>,
     /// A counter that gives each query about the peers' block stores a new token. Its value is the latest token.
-    pub(crate) block_questions: AtomicU64,
+    pub(crate) block_queries: AtomicU64,
 }
 
 #[derive(Default)]
@@ -109,8 +109,8 @@ pub(crate) struct PeerReport {
 impl PeerHealthTracker {
     /// Creates the tracker. Fails if the group's stored application or protocol version is newer than `own`.
     pub(crate) async fn open(own: Version, files: &Arc<dyn FileStore>) -> Result<Self, Error> {
-        let (news, table, block_questions) = Default::default();
-        Ok(Self { versions: GroupVersionTracker::open(own, files).await?, news, table, block_questions })
+        let (news, table, block_queries) = Default::default();
+        Ok(Self { versions: GroupVersionTracker::open(own, files).await?, news, table, block_queries })
     }
 
     pub(crate) fn heard(&self, from: NodeId) {

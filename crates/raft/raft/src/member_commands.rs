@@ -15,7 +15,7 @@ use crate::running_member::{RETRY_PAUSE, RunningMember};
 use crate::schema::members::MemberTypes;
 use crate::schema::{MemberTypeSchema, store_members};
 use crate::storage::files::{FileStore, with_files};
-use crate::upgrade::{LOOK_INTERVAL, REPORT_TIME};
+use crate::upgrade::{CHECK_INTERVAL, REPORT_TIME};
 
 impl<A: App> RunningMember<A> {
     /// Succeeds if every member can decode `commands`. Waits briefly for the types of members that have just started.
@@ -73,10 +73,10 @@ pub(crate) async fn keep_member_types<A: App>(
     // change or start.
     let mut stored = types.record();
     loop {
-        let _told_or_due = timeout(LOOK_INTERVAL, types.told.notified()).await;
+        let _told_or_due = timeout(CHECK_INTERVAL, types.told.notified()).await;
         types.forget_removed(&running.membership());
         if types.presumes_in_vain(&running.others())
-            && timeout(LOOK_INTERVAL, running.refresh_membership()).await.is_ok()
+            && timeout(CHECK_INTERVAL, running.refresh_membership()).await.is_ok()
             && types.presumes_in_vain(&running.others())
         {
             types.stop_presuming();

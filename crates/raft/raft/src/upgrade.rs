@@ -75,7 +75,7 @@ impl<A: App> RunningMember<A> {
                 self.health.news.notify_one();
             }
             if newest == versions.own || !self.common_version().exceeds(newest) {
-                let _reported_or_due = timeout(LOOK_INTERVAL, versions.reported.notified()).await;
+                let _reported_or_due = timeout(CHECK_INTERVAL, versions.reported.notified()).await;
                 continue;
             }
             let heard_more = async {
@@ -140,4 +140,4 @@ fn obstacle(peer: &PeerHealth) -> String {
 pub(crate) const REPORT_TIME: Duration = Duration::from_secs(2);
 
 /// How often the versions are checked, since a member's removal may raise the version without any status message.
-pub(crate) const LOOK_INTERVAL: Duration = Duration::from_millis(500);
+pub(crate) const CHECK_INTERVAL: Duration = Duration::from_millis(500);

@@ -168,11 +168,11 @@ pub(super) async fn return_old_majority(cluster: &mut Cluster) -> Option<()> {
         return None;
     }
     cluster.start(survivor);
-    let should_continue = async |cluster: &Cluster| {
+    let check_progress = async |cluster: &Cluster| {
         let works = async || cluster.on(survivor, async |server, node| server.write(node).await).await == Some(true);
         cluster.expect(Invariant::Progress, "the recovered node acknowledges no write", works).await
     };
-    should_continue(cluster).await?;
+    check_progress(cluster).await?;
 
     // The old members reach the survivor at their start, or after they have had time to elect a leader.
     if cluster.permille(500) {
@@ -187,7 +187,7 @@ pub(super) async fn return_old_majority(cluster: &mut Cluster) -> Option<()> {
     let have_heard = async || servers().all(|server| server.has_heard_of_removal());
     cluster.expect(Invariant::RemovedAcknowledgesNothing, "a removed member isn't told so", have_heard).await?;
     sleep(cluster.millis(2_000, 6_000)).await;
-    should_continue(cluster).await?;
+    check_progress(cluster).await?;
 
     if cluster.permille(500) {
         outlast_survivor(cluster, survivor, &old).await?;

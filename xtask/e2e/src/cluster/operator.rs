@@ -76,7 +76,7 @@ fn take(step: Step, membership_plan: &mut MembershipPlan, stage: &mut Stage) -> 
             let newcomer = stage.take_in()?;
             let members = &mut stage.members;
             changed(&members.blockraft(["members", "replace", &id(index), "--with", &id(newcomer), "--json"])?)?;
-            members.release_held(index);
+            members.let_go(index);
             Ok(format!("node {} by node {}", index + 1, newcomer + 1))
         }
     }
@@ -100,7 +100,7 @@ fn remove(stage: &mut Stage, index: usize) -> Result<String> {
     ends(members, index, REMOVED, "was removed from the cluster")?;
     members.start(index)?;
     ends(members, index, REMOVED, "was removed from the cluster")?;
-    members.release_held(index);
+    members.let_go(index);
     Ok(format!("node {}", index + 1))
 }
 

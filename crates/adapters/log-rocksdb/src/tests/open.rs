@@ -204,7 +204,7 @@ fn a_redb_log_is_refused_unchanged() {
 #[test]
 fn any_file_of_another_engine_prevents_formatting() {
     for engine in ["file", "redb"] {
-        let golden = format!("{}/../blockraft-log-{engine}/golden/directory.v1", env!("CARGO_MANIFEST_DIR"));
+        let golden = format!("{}/../log-{engine}/golden/directory.v1", env!("CARGO_MANIFEST_DIR"));
         let mut files = test_writer::files(golden.as_ref());
         files.retain(|(path, _)| !path.ends_with("FORMAT"));
         assert!(files.len() >= 2, "a log has entries and a watermark");

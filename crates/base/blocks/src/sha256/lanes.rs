@@ -116,24 +116,24 @@ impl<S: Simd> WithSimd for SimdMessageBatch<'_, S> {
         let shared = wholes.iter().map(|whole| whole.len()).min().unwrap_or(0);
         #[expect(clippy::needless_range_loop, reason = "the number picks a block within each of the lanes")]
         for number in 0..messages.iter().map(PaddedMessage::blocks).max().unwrap_or(0) {
-            let (words, should_continue) = if number < shared {
+            let (words, active_mask) = if number < shared {
                 (self.words(|lane| &wholes[lane][number]), simd.splat_u32s(u32::MAX))
             } else {
                 // Mask out the lanes whose message has ended, so that their state no longer changes.
-                let mut should_continue = [zero];
+                let mut active_mask = [zero];
                 let mut blocks = [&[0; 64]; V4::U32_LANES];
-                let lanes = blocks.iter_mut().zip(cast_slice_mut::<_, u32>(&mut should_continue));
-                for ((block, should_continue), message) in lanes.zip(&messages) {
+                let lanes = blocks.iter_mut().zip(cast_slice_mut::<_, u32>(&mut active_mask));
+                for ((block, active_mask), message) in lanes.zip(&messages) {
                     if let Some(found) = message.block(number) {
                         *block = found;
-                        *should_continue = u32::MAX;
+                        *active_mask = u32::MAX;
                     }
                 }
-                (self.words(|lane| blocks[lane]), should_continue[0])
+                (self.words(|lane| blocks[lane]), active_mask[0])
             };
             let changes = compress(simd, state, words);
             for (word, change) in state.iter_mut().zip(changes) {
-                *word = simd.add_u32s(*word, simd.and_u32s(change, should_continue));
+                *word = simd.add_u32s(*word, simd.and_u32s(change, active_mask));
             }
         }
         let mut digests = vec![[0; 32]; messages.len()];

@@ -104,7 +104,7 @@ impl BucketWork {
             sleep(PAUSE).await;
             let asked = ask(client, &attempt, &BucketOperation::Status).await;
             (_, now) = asked.map_err(|failure| {
-                CommandError { exit: CliExitCode::Unknown, ..failure }.hint(self.should_continue())
+                CommandError { exit: CliExitCode::Unknown, ..failure }.hint(self.background_notice())
             })?;
         }
     }
@@ -169,7 +169,7 @@ impl BucketWork {
         }
     }
 
-    fn should_continue(self) -> String {
+    fn background_notice(self) -> String {
         format!("the {} continues in the cluster; see `blockraft bucket status`", self.name())
     }
 }
@@ -183,7 +183,7 @@ struct InterruptNotice<'a> {
 impl Drop for InterruptNotice<'_> {
     fn drop(&mut self) {
         if let Some(work) = self.work {
-            self.output.warn(work.should_continue());
+            self.output.warn(work.background_notice());
         }
     }
 }

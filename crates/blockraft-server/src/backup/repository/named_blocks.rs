@@ -19,7 +19,7 @@ use crate::backup::repository::error::BackupError;
 use crate::backup::repository::inventory::{PackInventory, StoredPack};
 use crate::backup::repository::pack_reader::{SpanBlocks, joins_span};
 
-pub(crate) struct CatalogReferencedBlocks {
+pub(crate) struct BackupBlockSource {
     inventory: Arc<PackInventory>,
     /// An LRU cache of pack pages, keyed by pack and offset, most recently used first.
     pages: Mutex<VecDeque<((PackId, u64), SharedPageRead)>>,
@@ -29,7 +29,7 @@ pub(crate) struct CatalogReferencedBlocks {
 /// while it awaits another.
 type SharedPageRead = Shared<BoxFuture<'static, Result<Bytes, ObjectError>>>;
 
-impl CatalogReferencedBlocks {
+impl BackupBlockSource {
     pub(crate) fn new(inventory: Arc<PackInventory>) -> Self {
         Self { inventory, pages: Mutex::default() }
     }
@@ -106,7 +106,7 @@ impl CatalogReferencedBlocks {
 }
 
 #[async_trait]
-impl BlockAccess for CatalogReferencedBlocks {
+impl BlockAccess for BackupBlockSource {
     async fn put_blocks(&self, _: Vec<Block>) -> Result<Vec<PutOutcome>, BlockAccessError> {
         Err(BlockAccessError::new(
             "putting blocks into a backup",
@@ -128,7 +128,7 @@ impl BlockAccess for CatalogReferencedBlocks {
     }
 }
 
-impl fmt::Debug for CatalogReferencedBlocks {
+impl fmt::Debug for BackupBlockSource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.inventory.fmt(f)
     }

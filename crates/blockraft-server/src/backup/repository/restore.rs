@@ -10,7 +10,7 @@ use futures::TryStreamExt;
 use crate::backup::repository::entries::{EntrySorter, SortKey};
 use crate::backup::repository::error::BackupError;
 use crate::backup::repository::inventory::{PackInventory, RebuiltIndexPolicy};
-use crate::backup::repository::named_blocks::CatalogReferencedBlocks;
+use crate::backup::repository::named_blocks::BackupBlockSource;
 use crate::backup::repository::opened::Repository;
 
 /// The blocks of a backup that have no intact copy.
@@ -100,6 +100,6 @@ impl Repository {
     /// # Errors
     /// See [`BackupError`].
     pub async fn blocks(&self) -> Result<Arc<dyn BlockAccess>, BackupError> {
-        Ok(Arc::new(CatalogReferencedBlocks::new(PackInventory::load(&self.store, RebuiltIndexPolicy::Read).await?)))
+        Ok(Arc::new(BackupBlockSource::new(PackInventory::load(&self.store, RebuiltIndexPolicy::Read).await?)))
     }
 }

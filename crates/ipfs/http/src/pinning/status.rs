@@ -106,7 +106,7 @@ impl PinningStatus {
     }
 
     /// Whether pinning steps can make progress, and no fetch is performing them.
-    pub(crate) const fn should_continue(&self) -> bool {
+    pub(crate) const fn is_unfinished(&self) -> bool {
         match self {
             Self::Queued | Self::Pinning => true,
             Self::FetchFailed { missing, .. } => missing.is_empty(),

@@ -87,18 +87,18 @@ impl PinAdder {
 
     /// Keeps updating the explanation that the client gets if the request times out.
     async fn explain_timeout(&self, root: &Cid, pin: PinId) -> Infallible {
-        let should_continue = format!(
+        let background_notice = format!(
             "the fetch of {root} continues in the background; `ipfs pin rm` cancels it, but also removes your other pins \
              of this CID"
         );
-        self.deadline.remark(Some(should_continue.clone()));
+        self.deadline.remark(Some(background_notice.clone()));
         loop {
             sleep(POLL_INTERVAL).await;
             let Ok(Some(fetch)) = self.set.fetch_state(pin, Consistency::Local).await else { continue };
             let missing =
                 if let Ok(PinState::Lacks(missing)) = self.set.state(pin).await { missing } else { Vec::new() };
             let awaited = awaited(&fetch, &missing).map(|awaited| format!("; {awaited}")).unwrap_or_default();
-            self.deadline.remark(Some(format!("{should_continue}{awaited}")));
+            self.deadline.remark(Some(format!("{background_notice}{awaited}")));
         }
     }
 }

@@ -21,7 +21,7 @@ use tokio::time::timeout;
 
 use crate::caller::AddressScope;
 use crate::connections::drain::ConnectionDrain;
-use crate::connections::{ListenerKind, serve};
+use crate::connections::{ListenerSettings, serve};
 use crate::tests::client::{Ending, TestResponse};
 use crate::tests::secure::{certificate, connect};
 use crate::tests::site::Site;
@@ -35,9 +35,9 @@ async fn echo_server(tls: Option<TlsCertificate>) -> (SocketAddr, ConnectionDrai
     let drain = ConnectionDrain::default();
     let address = listener.local_addr().unwrap();
     let router = Router::new().route("/", post(|body: Body| async move { body }));
-    let door = ListenerKind {
+    let door = ListenerSettings {
         tls,
-        ..ListenerKind::new(AddressScope::Loopback, &HttpConfig::new("1.2.3"), MemoryBudget::default())
+        ..ListenerSettings::new(AddressScope::Loopback, &HttpConfig::new("1.2.3"), MemoryBudget::default())
     };
     tokio::spawn(serve(listener, door, router, drain.clone()));
     (address, drain)
@@ -178,7 +178,7 @@ async fn the_accepting_task_serves_a_connection_until_a_request_is_no_health_che
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let mut stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
     let router = Router::new().fallback(async || format!("<{}>", tokio::task::id()));
-    let door = ListenerKind::new(AddressScope::Loopback, &HttpConfig::new("1.2.3"), MemoryBudget::default());
+    let door = ListenerSettings::new(AddressScope::Loopback, &HttpConfig::new("1.2.3"), MemoryBudget::default());
     let accepting = format!("<{}>", tokio::spawn(serve(listener, door, router, ConnectionDrain::default())).id());
     let mut is_served_by_accepting_task = async |path: &str| {
         stream.write_all(format!("GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n").as_bytes()).await.unwrap();

@@ -317,7 +317,7 @@ async fn bad_requests_say_what_is_wrong() {
         (json!({ "cid": cid, "name": "x".repeat(256) }), "at most 255 bytes"),
         (json!({ "cid": cid, "meta": { "x": "y".repeat(256) } }), "at most 255 bytes"),
         (json!({ "cid": cid, "meta": many }), "at most 8 keys"),
-        (json!({ "cid": cid, "meta": { "blockraft.order": "x" } }), "taken"),
+        (json!({ "cid": cid, "meta": { "blockraft.order": "x" } }), "reserved"),
         (json!({ "cid": cid, "name": "x".repeat(70_000) }), "at most 65536 bytes"),
     ] {
         let refused = read(&send(&site, "POST", "/pins", &body).await, 400);

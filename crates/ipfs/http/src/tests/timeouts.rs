@@ -18,7 +18,7 @@ use crate::HttpConfig;
 use crate::caller::AddressScope;
 use crate::connections::drain::ConnectionDrain;
 use crate::connections::timeouts::STALL_TIMEOUT;
-use crate::connections::{ListenerKind, serve};
+use crate::connections::{ListenerSettings, serve};
 use crate::tests::client::request;
 use crate::tests::site::Site;
 use crate::tests::stopped_clock::with_stopped_clock;
@@ -28,7 +28,7 @@ async fn connect(router: Router) -> TcpStream {
     let address = listener.local_addr().unwrap();
     tokio::spawn(serve(
         listener,
-        ListenerKind::new(AddressScope::Loopback, &HttpConfig::new("1.2.3"), MemoryBudget::default()),
+        ListenerSettings::new(AddressScope::Loopback, &HttpConfig::new("1.2.3"), MemoryBudget::default()),
         router,
         ConnectionDrain::default(),
     ));

@@ -20,7 +20,7 @@ use tokio::time::timeout;
 use crate::caller::AddressScope;
 use crate::connections::drain::ConnectionDrain;
 use crate::connections::timeouts::STALL_TIMEOUT;
-use crate::connections::{ListenerKind, serve};
+use crate::connections::{ListenerSettings, serve};
 use crate::tests::secure::{Secure, certificate, connect, token};
 use crate::{HttpConfig, TlsCertificate, TokenScope};
 
@@ -189,9 +189,9 @@ async fn new_clients_see_a_renewed_certificate() {
 async fn behind_tls(router: Router) -> (std::net::SocketAddr, rustls_pki_types::CertificateDer<'static>) {
     let (trusted, certificate, key) = certificate();
     let tls = Some(TlsCertificate::new(&certificate, &key).unwrap());
-    let door = ListenerKind {
+    let door = ListenerSettings {
         tls,
-        ..ListenerKind::new(AddressScope::Elsewhere, &HttpConfig::new("1.2.3"), MemoryBudget::default())
+        ..ListenerSettings::new(AddressScope::Elsewhere, &HttpConfig::new("1.2.3"), MemoryBudget::default())
     };
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();

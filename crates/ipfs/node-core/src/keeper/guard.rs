@@ -21,7 +21,7 @@ pub struct IncompletePinGcGuard {
     /// The tracked pins. Locked only in blocking work, outside the async runtime.
     pins: Arc<Mutex<IncompletePins>>,
     /// When the bucket last failed. A stalled pin may have been waiting for the links of blocks in the bucket.
-    note_cluster_failure: Mutex<Option<Duration>>,
+    last_bucket_failure: Mutex<Option<Duration>>,
     /// The last pin whose DAG proved too large, remembered so that a GC pause needs only one walk.
     large: Mutex<Option<PinId>>,
 }
@@ -69,7 +69,7 @@ impl IncompletePinGcGuard {
 
     /// Records a bucket failure: stalled pins are protected too, for two minutes from `now`.
     pub fn note_bucket_failure(&self, now: Duration) {
-        *self.note_cluster_failure.lock() = Some(now);
+        *self.last_bucket_failure.lock() = Some(now);
     }
 
     /// Removes the blocks that incomplete pins need from `garbage`. The rest may be deleted immediately, unless a
@@ -91,8 +91,8 @@ impl IncompletePinGcGuard {
             self.follow(replica).await?;
             let pins = Arc::clone(&self.pins);
             let now = replica.now();
-            let note_cluster_failure = *self.note_cluster_failure.lock();
-            let mut moving = read(replica, move |rows| pins.lock().moving(rows, now, note_cluster_failure)).await?;
+            let last_bucket_failure = *self.last_bucket_failure.lock();
+            let mut moving = read(replica, move |rows| pins.lock().moving(rows, now, last_bucket_failure)).await?;
             moving.retain(|(pin, _)| walked.insert(*pin));
             if moving.is_empty() {
                 break;
@@ -205,9 +205,9 @@ impl IncompletePins {
         &mut self,
         rows: &KeeperCatalog,
         now: Duration,
-        note_cluster_failure: Option<Duration>,
+        last_bucket_failure: Option<Duration>,
     ) -> Result<Vec<(PinId, ProtectedBlocks)>, ReadRowError> {
-        let is_hindered = note_cluster_failure.is_some_and(|then| now.saturating_sub(then) < STALL_TIMEOUT);
+        let is_hindered = last_bucket_failure.is_some_and(|then| now.saturating_sub(then) < STALL_TIMEOUT);
         let counts = |progress: &PinProgress| is_hindered || progress.stall(now) < STALL_TIMEOUT;
         let forgotten = self.forgotten.filter(|(_, progress)| counts(progress));
         let mut moving = Vec::from_iter(forgotten.map(|(id, _)| (id, ProtectedBlocks::Unknown)));

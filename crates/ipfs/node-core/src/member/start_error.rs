@@ -17,7 +17,7 @@ use crate::payloads::config::ConfigError;
 #[non_exhaustive]
 pub enum StartError {
     /// The node isn't among the initial members of its group, and isn't configured to join.
-    #[error("node {node} is not a member of the group that it is joining")]
+    #[error("node {node} is not an initial member of its group, and is not configured to join")]
     NotAMember {
         /// The node.
         node: NodeId,

@@ -72,10 +72,10 @@ pub struct PayloadExchange<P> {
     applied: LogIndex,
     /// The last entry that was applied before this process started.
     replayed: LogIndex,
-    /// The index through which the log is compacted. `release_held` trails it: the index through which the ledger has
+    /// The index through which the log is compacted. `released_through` trails it: the index through which the ledger has
     /// released the blocks of compacted entries.
     compacted: LogIndex,
-    release_held: LogIndex,
+    released_through: LogIndex,
     /// How far each member's log has got, for computing replication lag; `None` unless this node is the leader.
     lag_inputs: Option<ReplicationLagInputs>,
     length_conflicts: u64,
@@ -117,7 +117,7 @@ impl<P: Payload> PayloadExchange<P> {
             applied: LogIndex::ZERO,
             replayed: LogIndex::ZERO,
             compacted: LogIndex::ZERO,
-            release_held: LogIndex::ZERO,
+            released_through: LogIndex::ZERO,
             lag_inputs: None,
             length_conflicts: 0,
             may_fetch: false,
@@ -193,7 +193,7 @@ impl<P: Payload> PayloadExchange<P> {
             ExchangeInput::AppendDropped { positions } => {
                 let waited_for = self.gate.waiting_for();
                 for name in self.gate.dropped(&positions, &mut self.ledger) {
-                    self.fetches.remove_from_frontier(name, FetchPurpose::Gate(LogIndex::ZERO));
+                    self.fetches.remove_purpose(name, FetchPurpose::Gate(LogIndex::ZERO));
                 }
                 if waited_for != self.gate.waiting_for() {
                     self.out.push(ExchangeEffect::GateMoved);
@@ -247,7 +247,7 @@ impl<P: Payload> PayloadExchange<P> {
         let (admitted, held) = self.gate.reserve(entries, self.config.gate_names_max, &mut self.ledger);
         self.length_conflicts += held.conflicts;
         for name in held.unwanted {
-            self.fetches.remove_from_frontier(name, FetchPurpose::Gate(LogIndex::ZERO));
+            self.fetches.remove_purpose(name, FetchPurpose::Gate(LogIndex::ZERO));
         }
         for (named, index) in held.wanted {
             self.want(named, FetchPurpose::Gate(index));
@@ -323,12 +323,12 @@ impl<P: Payload> PayloadExchange<P> {
         for named in names {
             self.ledger.log_lost(named.name, LogProtectionEnd::Compacted);
         }
-        self.release_held = self.ledger.compacted(through);
+        self.released_through = self.ledger.compacted(through);
     }
 
     fn tick(&mut self) {
         self.now += 1;
-        if self.release_held < self.compacted {
+        if self.released_through < self.compacted {
             self.compact();
         }
         self.may_fetch = true;
@@ -431,7 +431,7 @@ impl<P: Payload> PayloadExchange<P> {
         }
         match header {
             BulkTransferHeader::Push { ticket, .. } => {
-                if expected.is_some() || self.frees_space(named) {
+                if expected.is_some() || self.admit_push(named) {
                     self.fetches.arrived(from, named.name, self.now, &self.config);
                     self.ledger.store(payload, PayloadWaiter::Receipt { to: from, ticket }, space, &mut self.out);
                 } else {
@@ -451,7 +451,7 @@ impl<P: Payload> PayloadExchange<P> {
 
     /// Whether there is capacity to accept a pushed block. If the staging limits are reached, starts evicting the
     /// oldest staged (stored but unreferenced) blocks.
-    fn frees_space(&mut self, named: BlockDescriptor) -> bool {
+    fn admit_push(&mut self, named: BlockDescriptor) -> bool {
         if self.ledger.is_trusted(named.name) {
             return true;
         }
@@ -477,7 +477,7 @@ impl<P: Payload> PayloadExchange<P> {
 
     fn close_proposal(&mut self, ticket: PendingProposalId) {
         for name in self.proposals.close(ticket, &mut self.ledger) {
-            self.fetches.remove_from_frontier(name, FetchPurpose::Proposal(None));
+            self.fetches.remove_purpose(name, FetchPurpose::Proposal(None));
         }
     }
 
@@ -572,12 +572,12 @@ impl<P: Payload> PayloadExchange<P> {
                 PayloadGateProgress::Closer => {}
                 PayloadGateProgress::Unmoved => self.length_conflicts += 1,
             }
-            self.fetches.remove_from_frontier(named.name, FetchPurpose::Gate(LogIndex::ZERO));
+            self.fetches.remove_purpose(named.name, FetchPurpose::Gate(LogIndex::ZERO));
         }
         // Withdraw the fetch request once per waiting proposal: each made its own, even those that still wait for other
         // payloads.
         for _ in 0..self.proposals.waiting_for(named.name) {
-            self.fetches.remove_from_frontier(named.name, FetchPurpose::Proposal(None));
+            self.fetches.remove_purpose(named.name, FetchPurpose::Proposal(None));
         }
         for settled in self.proposals.durable(named) {
             match settled {

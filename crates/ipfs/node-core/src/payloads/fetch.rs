@@ -162,7 +162,7 @@ impl PayloadFetcher {
 
     /// Records that the payload is no longer needed for `purpose`. If no purpose remains, the fetch is cancelled and a
     /// late response is ignored.
-    pub(crate) fn remove_from_frontier(&mut self, name: Multihash, purpose: FetchPurpose) {
+    pub(crate) fn remove_purpose(&mut self, name: Multihash, purpose: FetchPurpose) {
         let Some(want) = self.wants.get_mut(&name) else { return };
         let before = want.rank();
         match purpose {

@@ -353,7 +353,7 @@ impl SnapshotImport {
         let mut found = false;
         for filling in &mut pull.chunks {
             if filling.missing.remove(&name) {
-                round.fetches.remove_from_frontier(name, FetchPurpose::Snapshot);
+                round.fetches.remove_purpose(name, FetchPurpose::Snapshot);
                 found = true;
             }
         }
@@ -459,7 +459,7 @@ impl SnapshotImport {
             round.out.push(ExchangeEffect::SnapshotStuck { name, position: *position });
         }
         filling.missing.remove(&name);
-        round.fetches.remove_from_frontier(name, FetchPurpose::Snapshot);
+        round.fetches.remove_purpose(name, FetchPurpose::Snapshot);
         let is_away = |node| node != round.view.me() && !round.view.is_connected(node);
         if !is_again || membership.members().any(|(node, _)| is_away(node)) {
             filling.chunk.rows.retain(|row| row.named.name != name);
@@ -563,10 +563,7 @@ impl SnapshotImport {
                 let SnapshotDownload { source, chunks, .. } = *pull;
                 for filling in &chunks {
                     release(filling, round.ledger);
-                    filling
-                        .missing
-                        .iter()
-                        .for_each(|name| round.fetches.remove_from_frontier(*name, FetchPurpose::Snapshot));
+                    filling.missing.iter().for_each(|name| round.fetches.remove_purpose(*name, FetchPurpose::Snapshot));
                 }
                 source
             }

@@ -80,7 +80,7 @@ impl TieringTaskRound<'_> {
 
     /// Checks who owns the prefix, or returns the cached result if it is at most `age_max` beats old.
     async fn ownership(&self, age_max: u32) -> Result<PrefixOwnership, TieringError> {
-        let _turn = self.work.check_lock.lock().await;
+        let _guard = self.work.check_lock.lock().await;
         let known = &self.work.tiering_state.ownership;
         if let Some((time, ownership)) = known.get(self.tier.id) {
             let age_max = match ownership {

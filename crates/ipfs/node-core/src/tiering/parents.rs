@@ -168,22 +168,22 @@ fn is_outgrown(round: &TieringTaskRound<'_>, parent: &BackupManifest) -> bool {
 /// Reads the manifest `id` from the given directory of the prefix; `None` if it is missing or damaged.
 pub(crate) async fn find_manifest(
     prefix: &BucketPrefix,
-    subfolder: &str,
+    subdirectory: &str,
     id: &str,
 ) -> Result<Option<BackupManifest>, TieringError> {
-    let found = prefix.list(subfolder, |name| (name == id).then_some(())).await?.remove(&());
-    read_manifest(prefix, subfolder, id, found.unwrap_or(0)).await
+    let found = prefix.list(subdirectory, |name| (name == id).then_some(())).await?.remove(&());
+    read_manifest(prefix, subdirectory, id, found.unwrap_or(0)).await
 }
 
 /// As [`find_manifest`], but skips the listing because the manifest's length is known.
 pub(crate) async fn read_manifest(
     prefix: &BucketPrefix,
-    subfolder: &str,
+    subdirectory: &str,
     id: &str,
     length: u64,
 ) -> Result<Option<BackupManifest>, TieringError> {
     Ok(prefix
-        .read(&format!("{subfolder}/{id}"), 0..length)
+        .read(&format!("{subdirectory}/{id}"), 0..length)
         .await?
         .and_then(|bytes| BackupManifest::decode(id, &bytes).ok()))
 }

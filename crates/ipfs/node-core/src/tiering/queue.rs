@@ -41,7 +41,7 @@ impl QueuedBlockPacker {
         if !is_overdue && !PackUploader::is_full(&round.policy, round.tier.queued, 0) {
             return Ok(1);
         }
-        let _turn = round.work.queue_lock.lock().await;
+        let _guard = round.work.queue_lock.lock().await;
         let (batches, is_end) = next_batches(round, self.after, is_overdue).await?;
         let last = batches.last().and_then(|batch| batch.last()).copied();
         if last.is_some() {

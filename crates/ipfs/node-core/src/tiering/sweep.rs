@@ -142,10 +142,11 @@ async fn remove_orphans(
     mut orphans: Vec<String>,
     cause: SweepReason,
 ) -> Result<(), TieringError> {
-    for subfolder in [CATALOGS, POINTS, MANIFESTS] {
-        let names =
-            prefix.list(subfolder, |name| is_stale(&round.tier, subfolder, name).then(|| name.to_owned())).await?;
-        orphans.extend(names.into_keys().map(|name| format!("{subfolder}/{name}")));
+    for subdirectory in [CATALOGS, POINTS, MANIFESTS] {
+        let names = prefix
+            .list(subdirectory, |name| is_stale(&round.tier, subdirectory, name).then(|| name.to_owned()))
+            .await?;
+        orphans.extend(names.into_keys().map(|name| format!("{subdirectory}/{name}")));
     }
     if cause == SweepReason::Time && round.tier_now()?.0.damaged_packs > 0 {
         if !orphans.iter().any(|key| is_manifest(key)) {
@@ -222,14 +223,14 @@ async fn confirm_missing(
 }
 
 /// Whether the manifest or chunk `name` belongs to a checkpoint that the catalog doesn't record, and never will.
-fn is_stale(tier: &BucketTier, subfolder: &str, name: &str) -> bool {
+fn is_stale(tier: &BucketTier, subdirectory: &str, name: &str) -> bool {
     let Some(id) = name.split('.').next().and_then(manifest::parse_id) else { return false };
     let Some(ClusterHistoryEpoch(epoch)) = epoch_of(&id) else { return false };
     // Restore points and catalog chunks can outlive the record of their checkpoint, so they aren't stale. Those of the
     // current epoch are removed when they expire.
     let has_layers = tier.history.is_some() && tier.checkpoints.iter().any(|it| it.epoch == ClusterHistoryEpoch(epoch));
     let expires = tier.history.is_some() && ClusterHistoryEpoch(epoch) == tier.epoch;
-    if subfolder != MANIFESTS && expires || subfolder == CATALOGS && has_layers {
+    if subdirectory != MANIFESTS && expires || subdirectory == CATALOGS && has_layers {
         return false;
     }
     // Ids sort by time. A later id in this epoch may belong to a checkpoint that this member hasn't applied yet.

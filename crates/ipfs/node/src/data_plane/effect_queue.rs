@@ -18,7 +18,7 @@ use tokio::sync::mpsc;
 /// The data plane effects that wait to be performed. Each list is in the order in which the data plane produced them.
 #[derive(Debug, Default)]
 pub(crate) struct QueuedEffects {
-    pub(crate) parcels: BTreeMap<NodeId, PeerBatch>,
+    pub(crate) peer_batches: BTreeMap<NodeId, PeerBatch>,
     /// Small blocks to store without using the store's reserved disk space.
     pub(crate) stores: Vec<VouchedBlock>,
     /// Blocks to look up in the store.
@@ -75,9 +75,9 @@ impl QueuedEffects {
     #[inline]
     fn push(&mut self, effect: ExchangeEffect<VouchedBlock>) {
         match effect {
-            ExchangeEffect::Send { to, message } => self.parcels.entry(to).or_default().messages.push(message),
+            ExchangeEffect::Send { to, message } => self.peer_batches.entry(to).or_default().messages.push(message),
             ExchangeEffect::Push { to, ticket, payload } if payload.bytes().len() <= SMALL_BYTES_MAX => {
-                self.parcels.entry(to).or_default().pushes.push((ticket, payload));
+                self.peer_batches.entry(to).or_default().pushes.push((ticket, payload));
             }
             ExchangeEffect::Store { payload, space: WriteSpaceAllowance::Common, .. }
                 if payload.bytes().len() <= SMALL_BYTES_MAX =>
@@ -85,7 +85,7 @@ impl QueuedEffects {
                 self.stores.push(payload);
             }
             ExchangeEffect::Serve { to, serve, ticket, name } => {
-                self.parcels.entry(to).or_default().serves.push(PeerBlockReadJob { id: serve, ticket, name });
+                self.peer_batches.entry(to).or_default().serves.push(PeerBlockReadJob { id: serve, ticket, name });
             }
             ExchangeEffect::Stat { name } => self.stats.push(name),
             ExchangeEffect::Delete { name } => self.deletes.push(name),

@@ -68,7 +68,7 @@ pub(crate) struct EffectExecutor {
 impl EffectExecutor {
     /// Performs effects until the data plane is dropped.
     pub(crate) async fn run(self, mut effects: EffectReceiver) {
-        while let Some(QueuedEffects { parcels, stores, stats, deletes, ready, others }) = effects.take().await {
+        while let Some(QueuedEffects { peer_batches, stores, stats, deletes, ready, others }) = effects.take().await {
             others.into_iter().for_each(|effect| self.perform(effect));
             for names in in_groups(stats, STATS_TOGETHER_MAX) {
                 self.spawn(|executor| async move { executor.stat_together(names).await });
@@ -77,7 +77,7 @@ impl EffectExecutor {
                 self.spawn(|executor| async move { executor.delete(deletes).await });
             }
             ready.iter().for_each(|op| self.waiting.puts.settle(op, Ok(())));
-            for (to, peer_batch) in parcels {
+            for (to, peer_batch) in peer_batches {
                 self.send_peer_batch(to, peer_batch);
             }
             in_groups(stores, STORED_TOGETHER_MAX).for_each(|blocks| self.store_small(blocks));

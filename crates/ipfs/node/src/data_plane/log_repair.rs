@@ -76,8 +76,8 @@ impl LogRepair {
             warn!(blocks = count, "blocks_without_copy");
         }
         let mut asked: Vec<RequestedBlock> = Vec::new();
-        let mut looks = interval(POLL_INTERVAL);
-        looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut polls = interval(POLL_INTERVAL);
+        polls.set_missed_tick_behavior(MissedTickBehavior::Delay);
         while !lost.is_empty() || !asked.is_empty() {
             while asked.len() < ASKED_MAX {
                 let Some(referenced) = lost.pop_front() else { break };
@@ -92,7 +92,7 @@ impl LogRepair {
                 // Only health reports read this field, so no watcher needs a notification.
                 false
             });
-            looks.tick().await;
+            polls.tick().await;
             let missing = self.lost(asked.iter().map(|asked| asked.referenced).collect()).await?;
             let missing: Vec<Multihash> = missing.iter().map(|referenced| referenced.named.name).collect();
             asked.retain(|asked| missing.contains(&asked.referenced.named.name));

@@ -101,7 +101,7 @@ struct CatalogSnapshot {
 
 impl CatalogSnapshot {
     /// Keeps a view of the catalog open, and serves chunk requests from it until no sender is left. Blocks the thread.
-    async fn run(self, driver: NodeDriver, _at_work: DiskWorkGuard) {
+    async fn run(self, driver: NodeDriver, _disk_work: DiskWorkGuard) {
         let Self { export, rows, genesis, mut asked } = self;
         runtime::delay(BlockingWork::Blocking).await;
         let held = rows.export();
@@ -149,7 +149,7 @@ pub(crate) async fn import_all(
             (importer, done, work_token)
         });
         // The runtime is shutting down.
-        let Ok((lent, done, _at_work)) = work.await else { return };
+        let Ok((lent, done, _disk_work)) = work.await else { return };
         importer = lent;
         match done {
             // Ignore a send error: if the driver has stopped, the snapshot is no longer needed.

@@ -107,15 +107,15 @@ impl GarbageCollector {
     /// Runs until the node has stopped. Every node tracks the ages of log entries, so that a new leader already knows
     /// them.
     pub(crate) async fn run(self) {
-        let mut looks = interval(POLL_PERIOD);
-        looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut polls = interval(POLL_PERIOD);
+        polls.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut walk = GcWalk::default();
         let mut pause = GcPause::default();
         loop {
             tokio::select! {
                 biased;
                 () = self.writer.closed() => return,
-                _ = looks.tick() => {}
+                _ = polls.tick() => {}
             }
             let policy = match self.settled() {
                 Ok(settled) => self.gc.note(settled),

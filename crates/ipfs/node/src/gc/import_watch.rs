@@ -69,8 +69,8 @@ pub(crate) async fn watch_imports(
     leases: Arc<ImportLeases>,
 ) {
     let lease = leases.of(ImportHolder::Node);
-    let mut looks = interval((lease / LOOKS_PER_LEASE).max(Duration::from_millis(1)));
-    looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut polls = interval((lease / LOOKS_PER_LEASE).max(Duration::from_millis(1)));
+    polls.set_missed_tick_behavior(MissedTickBehavior::Delay);
     // Start with a refund pass: an earlier leader may have expired an import, and stopped before refunding its quota
     // charges.
     let mut is_refund_due = true;
@@ -78,7 +78,7 @@ pub(crate) async fn watch_imports(
         tokio::select! {
             biased;
             () = writer.closed() => return,
-            _ = looks.tick() => {}
+            _ = polls.tick() => {}
         }
         let open = match rows.imports() {
             Ok(open) => open.value,

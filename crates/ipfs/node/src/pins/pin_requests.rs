@@ -49,7 +49,9 @@ impl PinSet {
     pub async fn pin_request(&self, root: PinRoot, name: Label, notes: Notes) -> Result<OpenedPin, WriteError> {
         self.open_exact(root, name, notes).await.map_err(|error| match error {
             PinError::Write(error) => error,
-            _ => WriteError::Unknown { reason: "the pin request was refused; `PinSet::place` tells the reason" },
+            _ => WriteError::Unknown {
+                reason: "the pin request was refused; `PinSet::submit_pin_request` tells the reason",
+            },
         })
     }
 

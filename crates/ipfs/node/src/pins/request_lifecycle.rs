@@ -72,7 +72,7 @@ impl PinSet {
         let look = async {
             let missing = self.node.missing_for_pin(pin, None, LOOKS_MAX, Consistency::Local).await.ok()?.value.items;
             for missing in missing.into_iter().filter(|missing| missing.lack == MissingDagNodePart::Links) {
-                let _index = self.node.shared.link_reads.acquire().await.ok()?;
+                let _permit = self.node.shared.link_reads.acquire().await.ok()?;
                 if let Err(error) = self.node.shared.reader.links_in_block(missing.dag_node).await {
                     return Some(error).filter(PinError::is_unfit);
                 }
@@ -146,8 +146,8 @@ impl PinSet {
 /// The name under which the catalog stores a pin request's pin. An unnamed request gets a reserved name, because the
 /// catalog's unnamed pin belongs to the operator, unless a pin request created it.
 fn stored_name(pin_request: &PinRequest, known: &[PinInfo]) -> Result<Label, PinRequestError> {
-    let is_ordered = known.iter().any(|pin| pin.name.as_str().is_empty() && pin.ordered_at().is_some());
-    if is_ordered || !pin_request.name.as_str().is_empty() { Ok(pin_request.name.clone()) } else { label(NAMELESS) }
+    let is_requested = known.iter().any(|pin| pin.name.as_str().is_empty() && pin.ordered_at().is_some());
+    if is_requested || !pin_request.name.as_str().is_empty() { Ok(pin_request.name.clone()) } else { label(NAMELESS) }
 }
 
 /// How long a pin request tries to complete from the cluster's own blocks before it starts a fetch. Kept short, because

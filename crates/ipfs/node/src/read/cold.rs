@@ -129,7 +129,7 @@ impl BlockReader {
         };
         let (repaired, on_repair) = oneshot::channel();
         runtime::spawn(async move {
-            let _location = location;
+            let _permit = location;
             let end = Instant::now() + REPAIR_TIME_MAX;
             if !matches!(timeout_at(end, on_repair).await, Ok(Ok(()))) {
                 sleep_until(end).await;

@@ -68,7 +68,7 @@ impl BlockReader {
     /// See [`Node::has_intact_copies`](crate::Node::has_intact_copies).
     pub(crate) fn has_intact_copies<'a>(&'a self, multihashes: &'a [Multihash]) -> BoxFuture<'a, bool> {
         Box::pin(async move {
-            let Ok(_index) = self.checks.try_acquire() else { return false };
+            let Ok(_permit) = self.checks.try_acquire() else { return false };
             let deadline = self.deadline();
             if !self.rows_of(multihashes, deadline).await.is_ok_and(|rows| rows.value.iter().all(Option::is_some)) {
                 return false;

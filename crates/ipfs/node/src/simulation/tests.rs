@@ -54,11 +54,11 @@ async fn a_process_has_its_own_clock_pauses_and_delays() {
 
 #[tokio::test(start_paused = true)]
 async fn only_ordered_waits_for_a_watch_channel_end_in_order() {
-    for is_ordered in [true, false] {
+    for is_requested in [true, false] {
         let (sender, receiver) = watch::channel(());
         let wait = async |number| {
             let mut receiver = receiver.clone();
-            if is_ordered { runtime::ordered(receiver.changed()).await } else { receiver.changed().await }.unwrap();
+            if is_requested { runtime::ordered(receiver.changed()).await } else { receiver.changed().await }.unwrap();
             number
         };
         let order: Vec<_> = run(0, async {
@@ -66,7 +66,7 @@ async fn only_ordered_waits_for_a_watch_channel_end_in_order() {
             (0..50).map(wait).collect::<FuturesUnordered<_>>().collect().await
         })
         .await;
-        assert_eq!(order.is_sorted(), is_ordered);
+        assert_eq!(order.is_sorted(), is_requested);
     }
 }
 

@@ -170,7 +170,7 @@ impl PinSet {
         notes.set_lines(node, FetchTextNoteKind::Asked, &[]).await.map_err(unwritten)?;
         take_job(node, pin, request.payer).await?;
         let mut ordered = node.shared.swarm.requested.lock();
-        if ordered.len() < ORDERED_MAX {
+        if ordered.len() < REQUESTED_MAX {
             ordered.insert(pin);
         }
         node.shared.swarm.has_fetch_requests.notify_one();
@@ -225,7 +225,7 @@ impl PinSet {
                 }
                 Err(error) => return Err(PinError::from(error).into()),
             }
-            let _time_to_look = timeout(POLL_INTERVAL, ended).await;
+            let _woken = timeout(POLL_INTERVAL, ended).await;
         }
     }
 }
@@ -260,7 +260,7 @@ const UNRECORDED: WriteError = WriteError::Unknown { reason: "the fetch wasn't r
 
 const ATTEMPTS_MAX: usize = 8;
 
-const ORDERED_MAX: usize = 1_024;
+const REQUESTED_MAX: usize = 1_024;
 
 /// How often a waiting caller polls a fetch that runs on another member.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);

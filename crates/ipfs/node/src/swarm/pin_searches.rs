@@ -39,7 +39,7 @@ impl PinSearches {
             let blocks = Arc::clone(blocks);
             let search = reader.look_up(Consistency::Local, move |rows| {
                 // Move the permit into the closure, because the search keeps running if the caller is cancelled.
-                let _index = permit;
+                let _permit = permit;
                 blocks.contains(rows, &multihash, reads_max)
             });
             if let Some(found) = search.await?.value {

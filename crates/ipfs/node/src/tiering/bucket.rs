@@ -83,7 +83,7 @@ impl Bucket {
         if let Some(known) = self.known(tier.id) {
             return known;
         }
-        let _request_id = self.opening.lock().await;
+        let _guard = self.opening.lock().await;
         if let Some(known) = self.known(tier.id) {
             return known;
         }

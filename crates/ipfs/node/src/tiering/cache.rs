@@ -232,7 +232,7 @@ impl BucketReadCache {
     ) -> Result<Option<Bytes>, TieringError> {
         let begun = Instant::now();
         let kib = ((range.end - range.start) >> 10).clamp(REQUEST_KIB_MIN, IN_FLIGHT_KIB_MAX);
-        let _capacity = self.budget.acquire_many(kib as u32).await;
+        let _permit = self.budget.acquire_many(kib as u32).await;
         let progress = |_: usize| {
             let mut state = self.state.lock();
             let now = Instant::now();

@@ -165,7 +165,7 @@ fn bytes_of(claimed: &[ClaimedBlock]) -> usize {
 fn is_quick(claimed: &[ClaimedBlock]) -> bool {
     let bytes = bytes_of(claimed);
     bytes < OFFLOAD_BYTES_MIN
-        || bytes < APART_IN_HARDWARE_BYTES_MIN && claimed.iter().all(|(name, _)| name.hash_code().is_in_hardware())
+        || bytes < OFFLOAD_IN_HARDWARE_BYTES_MIN && claimed.iter().all(|(name, _)| name.hash_code().is_in_hardware())
 }
 
 /// The minimum input size that is hashed on another thread. Hashing this much in software takes about a tenth of a
@@ -174,7 +174,7 @@ const OFFLOAD_BYTES_MIN: usize = 16 << 10;
 
 /// Replaces `OFFLOAD_BYTES_MIN` if the CPU has instructions for the hash function. A 256 KiB chunk and its envelope
 /// stay below it.
-const APART_IN_HARDWARE_BYTES_MIN: usize = 272 << 10;
+const OFFLOAD_IN_HARDWARE_BYTES_MIN: usize = 272 << 10;
 
 /// A request that arrives after an idle time of at least `ISOLATED_PAUSE`, and has at most `ISOLATED_BYTES_MAX` bytes,
 /// is hashed in the caller's task. The two thread switches would take about as long as the hash.

@@ -162,13 +162,13 @@ impl<O: Send + 'static, G: AppendGate> DriverLoopFuture<O, G> {
         }
         // Stop on a new thread, because stopping blocks on the state machine's disk I/O. The channel returns the state
         // if that thread can't be started, and only then does stopping block the async runtime.
-        let (persisted, received) = mpsc::channel();
+        let (sender, received) = mpsc::channel();
         drop(Builder::new().name("raft".into()).spawn(move || {
             if let Ok((raft, apply, reason)) = received.recv() {
                 end(raft, apply, reason);
             }
         }));
-        if let Err(SendError((raft, apply, reason))) = persisted.send((raft, apply, reason)) {
+        if let Err(SendError((raft, apply, reason))) = sender.send((raft, apply, reason)) {
             end(raft, apply, reason);
         }
     }

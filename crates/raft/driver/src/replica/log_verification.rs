@@ -23,8 +23,8 @@ impl<G: AppendGate> Replica<G> {
 
     /// Continues the log verification with `result`, if `request` was its read.
     pub(super) fn continue_verification(&mut self, request: LogReadId, result: &RangeResult) {
-        let should_continue = self.verification.read(request, result);
-        self.inquire(should_continue);
+        let next_step = self.verification.read(request, result);
+        self.inquire(next_step);
     }
 
     fn inquire(&mut self, progress: Option<LogVerificationStep>) {

@@ -56,7 +56,7 @@ pub(crate) type AppendFn<'a> = &'a dyn Fn(&[u8]) -> io::Result<()>;
 
 /// Reads the entire file, and fails if its content doesn't match the checksum at its end.
 pub(crate) fn verify(files: &dyn FileStore, name: &str) -> io::Result<()> {
-    let mut source = ChecksumReader::open(files, name)?;
+    let mut source = ContentReader::open(files, name)?;
     let mut hash = Xxh3::new();
     let mut stored = [0; CHECKSUM_BYTES];
     while let bytes @ [_, ..] = source.fill_buf()? {
@@ -79,7 +79,7 @@ pub(crate) fn open_up_to<'a, H: DeserializeOwned>(
     files: &'a dyn FileStore,
     name: &'a str,
 ) -> io::Result<(u8, H, Take<impl BufRead>)> {
-    let source = ChecksumReader::open(files, name)?;
+    let source = ContentReader::open(files, name)?;
     let length = source.get_ref().end;
     let mut source = source.take(length);
     let mut start = [0; MAGIC.len() + 1];
@@ -128,21 +128,21 @@ impl Write for ChecksumWriter<'_> {
 }
 
 /// Reads a file's content up to its trailing checksum.
-struct ChecksumReader<'a> {
+struct ContentReader<'a> {
     files: &'a dyn FileStore,
     name: &'a str,
     offset: u64,
     end: u64,
 }
 
-impl<'a> ChecksumReader<'a> {
+impl<'a> ContentReader<'a> {
     fn open(files: &'a dyn FileStore, name: &'a str) -> io::Result<BufReader<Self>> {
         let end = files.length(name)?.checked_sub(CHECKSUM_BYTES as u64).ok_or_else(|| damaged(name))?;
         Ok(BufReader::with_capacity(end.min(READ_BYTES) as usize, Self { files, name, offset: 0, end }))
     }
 }
 
-impl Read for ChecksumReader<'_> {
+impl Read for ContentReader<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let length = (self.end - self.offset).min(buffer.len() as u64);
         self.files.read_at(self.name, self.offset, buffer.split_at_mut(length as usize).0)?;

@@ -154,9 +154,9 @@ impl Group {
     pub(super) fn keep_writing(&self, at: u64, pause: Duration) -> impl Future<Output = Result<(), Error>> + use<> {
         let node = self[at].clone();
         let written = Arc::clone(&self.written);
-        let (should_continue, end) = oneshot::channel::<()>();
+        let (running, end) = oneshot::channel::<()>();
         let writer = tokio::spawn(async move {
-            while !should_continue.is_closed() {
+            while !running.is_closed() {
                 write_next(&node, &written).await?;
                 if !pause.is_zero() {
                     sleep(pause).await;

@@ -76,7 +76,7 @@ impl<A: App> SnapshotExport<A> {
         let mut heard = Instant::now();
         self.requests.mark_changed();
         while heard.elapsed() < SILENCE_MAX && !progress.is_outrun.load(Ordering::Relaxed) {
-            if let Ok(asked) = timeout(LOOK_INTERVAL, self.requests.changed()).await {
+            if let Ok(asked) = timeout(CHECK_INTERVAL, self.requests.changed()).await {
                 let fetch = *self.requests.borrow_and_update();
                 if asked.is_err() || fetch.transfer != first.transfer {
                     break;
@@ -204,7 +204,7 @@ async fn supervise<A: App>(running: &RunningMember<A>, peer: NodeId, progress: &
     let first = applied_bytes();
     let mut grown = (0, Instant::now());
     loop {
-        sleep(LOOK_INTERVAL).await;
+        sleep(CHECK_INTERVAL).await;
         let bytes = progress.bytes.load(Ordering::Relaxed);
         let log_bytes = running.driver.status().log_bytes;
         transfers.log_limit.set_exported(peer, Some(bytes), log_bytes);
@@ -230,5 +230,5 @@ const CHUNK_BYTES_MAX: u64 = 2 << 20;
 /// The transfer is abandoned after this time without a request from the receiver, or progress in its log.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
 
-const LOOK_INTERVAL: Duration = Duration::from_millis(200);
+const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 const FAILURE_PAUSE: Duration = Duration::from_secs(5);

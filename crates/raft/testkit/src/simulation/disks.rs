@@ -10,7 +10,7 @@ use rand::{RngExt, SeedableRng};
 
 pub(crate) struct SimulatedDisks {
     /// Whether this run damages log entries.
-    pub(crate) get_damaged: bool,
+    pub(crate) damages_logs: bool,
     pub(crate) storages: Mutex<BTreeMap<NodeId, MemoryStorage>>,
     rng: Mutex<StdRng>,
 }
@@ -20,7 +20,7 @@ impl SimulatedDisks {
     /// are unaffected.
     pub(crate) fn new(seed: u64) -> Self {
         let mut rng = StdRng::seed_from_u64(seed ^ u64::from_be_bytes(*b"damaging"));
-        Self { get_damaged: rng.random_ratio(1, 3), storages: Mutex::default(), rng: Mutex::new(rng) }
+        Self { damages_logs: rng.random_ratio(1, 3), storages: Mutex::default(), rng: Mutex::new(rng) }
     }
 
     pub(crate) fn draw(&self, range: Range<u64>) -> u64 {

@@ -162,10 +162,10 @@ impl<'a> SimulatedOperator<'a> {
                 }
             }
         };
-        let value = timeout_at(run_state.began + FAULT_TIME + TEST_TIMEOUT, attempts).await.ok().flatten();
+        let value = timeout_at(run_state.began + FAULT_TIME + CHANGE_TIMEOUT, attempts).await.ok().flatten();
         value.ok_or_else(|| Invariant::Recovers.broken(format_args!("{what} failed: {last}")))
     }
 }
 
 /// The maximum time after the fault phase within which a membership change must complete.
-const TEST_TIMEOUT: Duration = Duration::from_secs(15);
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(15);

@@ -65,7 +65,7 @@ async fn play(run_state: &Arc<SimulationRunState>) -> Result<(), InvariantViolat
     let (open, mut requests) = mpsc::channel(1);
     run_state.tasks.spawn(make_requests(Arc::clone(run_state), open));
     run_state.tasks.spawn(make_faults(Arc::clone(run_state)));
-    if run_state.disks.get_damaged {
+    if run_state.disks.damages_logs {
         run_state.tasks.spawn(damage_entries(Arc::clone(run_state)));
     }
     SimulatedOperator::run(run_state).await?;
@@ -102,7 +102,7 @@ async fn play(run_state: &Arc<SimulationRunState>) -> Result<(), InvariantViolat
     if run_state.has_delays && members.len() >= 3 {
         inject_app_fault(run_state).await?;
     }
-    if run_state.disks.get_damaged { strand_a_follower(run_state).await } else { Ok(()) }
+    if run_state.disks.damages_logs { strand_a_follower(run_state).await } else { Ok(()) }
 }
 
 /// The recovery period after the fault phase. Once it is over, every request must succeed.

@@ -25,7 +25,7 @@ async fn a_new_pin_request_is_queued_for_some_seconds_on_a_node_that_fetches() {
     let ordered = pin.ordered_at().unwrap();
     let at = async |now| {
         let status = PinningStatus::of(node, id, &pin, now).await.unwrap();
-        (status.name(), status.should_continue())
+        (status.name(), status.is_unfinished())
     };
     assert_eq!(at(ordered).await, ("failed", false));
     let _swarm = FakeSwarm::attach(node);

@@ -27,7 +27,7 @@ impl<P: Payload> PayloadExchange<P> {
 
     pub(super) fn end_repair(&mut self, name: Multihash, end: RepairOutcome) {
         if self.repairs.close(name) {
-            self.fetches.remove_from_frontier(name, FetchPurpose::Repair);
+            self.fetches.remove_purpose(name, FetchPurpose::Repair);
             self.ledger.release(name, LeaseHolder::Reader);
             self.out.push(match end {
                 RepairOutcome::Durable => ExchangeEffect::Repaired { name },

@@ -3,8 +3,8 @@ use bytes::Bytes;
 use futures::future::join_all;
 
 use super::{
-    APART_IN_HARDWARE_BYTES_MIN, ClaimedBlock, HashVerifier, ISOLATED_BYTES_MAX, ISOLATED_PAUSE, Instant,
-    OFFLOAD_BYTES_MIN, VerifyQueue, is_quick,
+    ClaimedBlock, HashVerifier, ISOLATED_BYTES_MAX, ISOLATED_PAUSE, Instant, OFFLOAD_BYTES_MIN,
+    OFFLOAD_IN_HARDWARE_BYTES_MIN, VerifyQueue, is_quick,
 };
 
 fn said(seed: u8, length: usize) -> ClaimedBlock {
@@ -16,7 +16,7 @@ fn said(seed: u8, length: usize) -> ClaimedBlock {
 async fn everybody_gets_their_own_blocks_however_many_ask_at_once() {
     let verifier = HashVerifier::new();
     let ask = async |seed: u8| {
-        let first = said(seed, APART_IN_HARDWARE_BYTES_MIN);
+        let first = said(seed, OFFLOAD_IN_HARDWARE_BYTES_MIN);
         let mut second = said(seed, 100);
         second.1 = Bytes::from_static(b"other");
         let verified = verifier.verify(vec![first.clone(), second]).await.unwrap();
@@ -32,13 +32,13 @@ async fn everybody_gets_their_own_blocks_however_many_ask_at_once() {
 async fn a_caller_that_timed_out_keeps_nobody_waiting() {
     let verifier = HashVerifier::new();
     let asked: Vec<_> =
-        (0..10).map(|seed| Box::pin(verifier.verify(vec![said(seed, APART_IN_HARDWARE_BYTES_MIN)]))).collect();
+        (0..10).map(|seed| Box::pin(verifier.verify(vec![said(seed, OFFLOAD_IN_HARDWARE_BYTES_MIN)]))).collect();
     let mut asked = asked;
     for question in &mut asked {
         let _begun = futures::poll!(question);
     }
     drop(asked);
-    let (name, bytes) = said(77, APART_IN_HARDWARE_BYTES_MIN);
+    let (name, bytes) = said(77, OFFLOAD_IN_HARDWARE_BYTES_MIN);
     let verified = verifier.verify(vec![(name, bytes)]).await.unwrap();
     assert_eq!(verified[0].as_ref().unwrap().multihash(), &name);
 }
