@@ -243,7 +243,7 @@ impl Cli {
             .init();
     }
 
-    /// The number of `-v` flags, plus one for `serve`.
+    /// The log verbosity: the number of `-v` flags, plus one if the command is `serve`.
     fn verbosity(&self) -> u8 {
         self.verbose.saturating_add(matches!(self.command, Command::Serve(_)).into())
     }

@@ -123,7 +123,8 @@ impl ConnectionArguments {
         self.names_from(&nodes, &recorded).await
     }
 
-    /// Asks the members that have just responded for all member names, and fills the gaps from the `recorded` names.
+    /// Asks the members that have just responded for the names of all members. Names that none of them reports are
+    /// taken from `recorded`.
     pub(crate) async fn names_from(
         &self,
         nodes: &[QueriedMember],

@@ -21,7 +21,7 @@ pub(crate) enum CliExitCode {
     /// The command succeeded.
     #[default]
     Done,
-    /// A block is absent.
+    /// A requested block isn't stored in the cluster.
     Absent,
     /// A part of the command failed.
     Failed,
@@ -179,7 +179,8 @@ impl CliExitCode {
         }
     }
 
-    /// Exits immediately, whatever its threads are doing, as a crash would; output must be flushed before.
+    /// Exits the process immediately with this code, whatever other threads are doing, as a crash would. Flush all
+    /// output first.
     ///
     /// Returning from `main` would run the destructors of RocksDB's static objects while other threads still use them.
     /// Now and then the process would abort, and the exit code would be lost.

@@ -64,7 +64,8 @@ impl ImportSession {
         self.import.end().await;
     }
 
-    /// Pins the roots, and moves the reference. A failed pin is reported, and its blocks stay without a pin.
+    /// Pins `roots`, and points the session's reference, if it has one, at the root. A failure to pin a root is
+    /// reported, and that root's blocks stay unpinned.
     pub(crate) async fn pin(self, roots: &[Cid], output: &Output) -> CliExitCode {
         let mut exit = CliExitCode::Done;
         // The reference is updated only if there is exactly one root. In all other cases the roots get ordinary pins.
@@ -116,7 +117,7 @@ impl ImportSession {
     }
 }
 
-/// Ends the import and moves the reference to the only root, if the root is pinned.
+/// Ends the import and, if `roots` has exactly one root and it was pinned, points the reference `name` at it.
 async fn publish(
     client: &Client,
     import: &Import,

@@ -45,7 +45,7 @@ struct KeyDestination {
 
 /// A private key read from the Kubo repository.
 struct KuboKey {
-    /// The IPNS name.
+    /// The IPNS name that is derived from the key.
     id: String,
     private: PrivateKey,
     file: PathBuf,

@@ -27,7 +27,7 @@ pub(crate) type TryWrite = Box<dyn Fn(&[u8]) -> usize + Send + Sync>;
 
 /// How a queue reports lines that it drops or fails to write.
 pub(crate) struct DroppedLineReporting {
-    /// Called for each lost line.
+    /// Called once for each line that is dropped or can't be written.
     pub(crate) count: Box<dyn Fn() + Send + Sync>,
     /// Called with the number of lines lost, once the output works again. It may push a line.
     pub(crate) report: Box<dyn Fn(u64) + Send + Sync>,
@@ -155,7 +155,8 @@ impl LineQueue {
         }
     }
 
-    /// Frees the space of a line, and returns the number of lost lines to report now.
+    /// Subtracts a processed line's `bytes` from the queue's size, and counts the line as lost unless `is_written`.
+    /// Returns the number of lost lines to report now.
     fn release(&self, bytes: usize, is_written: bool) -> u64 {
         let mut state = self.state.lock();
         state.bytes -= bytes;

@@ -19,7 +19,7 @@ pub(crate) struct PortArguments {
     pub(crate) gateway_port: Option<u16>,
 }
 
-/// Two distinct ports for each node.
+/// The HTTP ports of a new cluster: an API port and a different gateway port for each node.
 #[derive(Debug)]
 pub(crate) struct HttpPorts {
     api: RangeInclusive<u16>,

@@ -64,13 +64,14 @@ impl Output {
         let _nobody_reads = writeln!(StandardStream::Stderr, "error: {}", visible(message));
     }
 
-    /// Like [`complain`](Self::complain), and also notes the failure's cause. The hint isn't printed.
+    /// Like [`complain`](Self::complain), and also records whether the failure was a timeout. The failure's hint isn't
+    /// printed.
     pub(crate) fn complain_of(&self, failure: &CommandError) {
         self.has_reported_timeout.fetch_or(failure.timeout.is_some(), Ordering::Relaxed);
         self.complain(&failure.message);
     }
 
-    /// Notes the cause of an item's failure, so that the command's last error can explain a timeout.
+    /// Records whether an item failed because of a timeout, so that the command's final error can explain the timeout.
     pub(crate) fn note_cause(&self, error: &(dyn Error + 'static)) {
         self.has_reported_timeout.fetch_or(timeout_behind(error).is_some(), Ordering::Relaxed);
     }

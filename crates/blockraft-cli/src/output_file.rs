@@ -67,7 +67,7 @@ impl OutputStream {
     }
 }
 
-/// How existing files are treated with or without `--force`.
+/// Returns whether an existing output file is replaced or kept: it is replaced only with `--force`.
 pub(crate) const fn existing(force: bool) -> Existing {
     if force { Existing::Replaced } else { Existing::Kept }
 }

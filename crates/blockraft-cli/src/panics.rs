@@ -26,7 +26,8 @@ pub(crate) fn first() -> oneshot::Receiver<String> {
         let frames =
             if backtrace.status() == BacktraceStatus::Captured { backtrace.to_string() } else { String::new() };
         let _nobody_reads = write!(StandardStream::Stderr, "thread '{name}' {panic}\n{frames}");
-        // A panic of the main thread, or an abort, ends the process without another chance to write.
+        // Flush the queued output now: a panic of the main thread, or an abort, ends the process without another chance
+        // to write it.
         streams::drain();
         let Some(teller) = teller.lock().take() else { return };
         let location = panic.location().map_or_else(String::new, |location| format!(" at {location}"));

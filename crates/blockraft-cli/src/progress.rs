@@ -31,7 +31,7 @@ impl TransferProgress {
         format == OutputFormat::Text && io::stderr().is_terminal()
     }
 
-    /// As [`new`](Self::new), but counts copies of blocks instead of bytes.
+    /// As [`new`](Self::new), but the bar counts block copies (one per block and member) instead of bytes.
     pub(crate) fn of_copies(copies: u64, format: OutputFormat) -> Self {
         let progress = Self::new(Some(copies), format);
         if let Ok(style) = ProgressStyle::with_template("{wide_bar} {human_pos} of {human_len} copies, {eta} to go") {

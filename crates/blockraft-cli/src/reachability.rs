@@ -24,7 +24,8 @@ impl MemberReachability {
         })
     }
 
-    /// Records the result of a request.
+    /// Records the result of a request, given as an exit code. `Unreachable` means that no member can be reached any
+    /// more.
     pub(crate) fn heard(&self, ended: CliExitCode) {
         self.lost.fetch_or(ended == CliExitCode::Unreachable, Ordering::Relaxed);
     }

@@ -33,7 +33,7 @@ impl PinRemovals {
         Self { is_partial: pins.is_none(), before: pins.map(|pins| (root.clone(), pins)).into_iter().collect() }
     }
 
-    /// Reads the complete versions of a reference.
+    /// Reads the complete pins that keep the versions of the reference `name`.
     pub(crate) async fn of_versions(client: &Client, name: &str, output: &Output) -> Self {
         let mut found = Self::default();
         found.is_partial = output.format() == OutputFormat::Text && found.add_versions(client, name).await.is_none();

@@ -4,7 +4,7 @@ use blockraft_client::ConnectError;
 use blockraft_client::unavailable::MemberFailureKind;
 use blockraft_transport_quic::pki::credentials::CredentialsError;
 
-/// Describes `days_left` for an operator.
+/// Describes when a certificate expires or expired, for an operator. `days_left` is negative after the expiry.
 pub(crate) fn in_words(days_left: i64) -> String {
     match days_left {
         ..-1 => format!("its certificate ended {} days ago", -1 - days_left),

@@ -1,4 +1,4 @@
-//! The pin that a command sets before it moves a reference, and the versions that references keep.
+//! Pins a root before a command points a reference at it, and sets how many versions the reference keeps pinned.
 
 use std::collections::BTreeSet;
 
@@ -12,8 +12,8 @@ use clap::builder::RangedI64ValueParser;
 use crate::output::Output;
 use crate::removals::{covering, is_same_root};
 
-/// A plain pin, or the pin that becomes a version when the reference is moved. The latter expires if the reference is
-/// never moved.
+/// The pin that a command creates for a root: either an ordinary pin, or one that becomes a kept version of a reference
+/// once the reference points to the root. The second kind expires if the reference is never updated.
 #[derive(Debug, Default)]
 pub(crate) struct StagingPin {
     version: Option<String>,

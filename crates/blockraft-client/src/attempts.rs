@@ -17,7 +17,7 @@ use crate::unavailable::{MemberFailure, MemberFailureKind, Unavailable};
 pub(crate) struct RetryState {
     begun: Instant,
     deadline: Instant,
-    /// The deadline before any extension.
+    /// The operation's original deadline, before `extend` moved it.
     first_deadline: Instant,
     /// The members that have failed in the current round of attempts. A round tries each member once.
     failed: BTreeSet<NodeId>,

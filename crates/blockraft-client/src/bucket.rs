@@ -45,7 +45,8 @@ pub enum BucketError {
         /// The reason.
         reason: GiveUpReason,
     },
-    /// The request can't be carried out in the current state.
+    /// The request can't be carried out, for example because of the current state of the cluster's bucket; `cause` says
+    /// why.
     #[error("{cause}")]
     Failed {
         /// The reason, as the node reports it.

@@ -39,8 +39,8 @@ impl Client {
         let began = Instant::now();
         let mut commits = VecDeque::<(Instant, LogIndex)>::new();
         let (verdict, seen) = loop {
-            // While writes arrive, followers always lag behind the leader's current commit index, so compare with an
-            // earlier one.
+            // While writes arrive, followers always lag behind the leader's current commit index. So keep the commit
+            // indexes seen within the last `LAG_MAX`, and compare the followers with the oldest of them.
             commits.retain(|(seen, _)| seen.elapsed() < LAG_MAX);
             let is_last = began.elapsed() >= timeout;
             let seen = reports(self, &self.status_all().await).await;

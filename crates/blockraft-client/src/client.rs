@@ -106,7 +106,8 @@ impl Client {
         self.pool.position()
     }
 
-    /// The member that responded last, and the position of its response; `None` before the first response.
+    /// The member that responded last, and the log position that its response reported; `None` before the first
+    /// response.
     ///
     /// This method is meant for recording a history of the cluster's responses. It doesn't say which of several
     /// concurrent calls got the response, so a recorder must make one call at a time.

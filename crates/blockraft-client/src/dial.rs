@@ -28,7 +28,8 @@ pub(crate) trait Dialer: Debug + Send + Sync + 'static {
     /// Checks whether a member is alive, waiting no longer than `time_limit`.
     async fn probe(&self, member: &MemberAddress, time_limit: Duration) -> MemberLiveness;
 
-    /// Resolves when the port is closed at every address of the member.
+    /// Resolves when the member's port is closed at every one of its IP addresses, which means that its process is
+    /// gone.
     async fn until_gone(&self, member: &MemberAddress);
 }
 

@@ -23,7 +23,7 @@ impl DuplicateBlockPredictor {
         self.are_likely.store(blocks < 2 * present, Ordering::Relaxed);
     }
 
-    /// Records that a presence query saved nothing.
+    /// Records that asking which blocks are present saved no upload, so that the next puts skip that query.
     pub(crate) fn asked_in_vain(&self) {
         if self.are_likely.load(Ordering::Relaxed) {
             self.unasked.store(UNASKED_AFTER_VAIN, Ordering::Relaxed);
@@ -44,7 +44,7 @@ impl DuplicateBlockPredictor {
     }
 }
 
-/// How many puts skip the presence query after a query that saved nothing.
+/// The number of puts that skip asking which blocks are present, after such a query has saved no upload.
 const UNASKED_AFTER_VAIN: u32 = 16;
 const LARGE_UNASKED_AFTER_VAIN: u32 = 64;
 

@@ -16,7 +16,7 @@ use crate::swarm::{SwarmError, unexpected};
 /// The result of a pin request that may fetch blocks: the pin is either complete, or its blocks are being fetched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FetchRequestOutcome {
-    /// All blocks were present.
+    /// All blocks were already in the cluster, so the pin is complete without a fetch.
     Needless(PinOutcome),
     /// A member is fetching the blocks of this pin.
     Placed(PinId),

@@ -13,7 +13,7 @@ use crate::swarm::SwarmError;
 pub struct KeyList {
     /// The keys, by name. A name occurs more than once if members hold different keys under it.
     pub keys: Vec<ClusterKey>,
-    /// The members that have listed their keys.
+    /// The members that responded with a list of their keys.
     pub asked: Vec<NodeId>,
     /// The members that didn't list their keys, with the reason: they are down, or have no swarm.
     pub unasked: BTreeMap<NodeId, SwarmError>,
@@ -28,7 +28,7 @@ pub struct ClusterKey {
     pub name: Option<String>,
     /// The IPNS name, in base 36.
     pub id: String,
-    /// The reference that is published under the key.
+    /// The name of the reference whose target is published under this key's IPNS name, if any.
     pub reference: Option<String>,
     /// The members with the key.
     pub holders: Vec<NodeId>,

@@ -45,7 +45,8 @@ pub struct KeyChangeOutcome {
     pub id: String,
     /// The members that have stored, or removed, the key.
     pub changed: Vec<NodeId>,
-    /// The members that haven't made the change yet. They catch up by themselves.
+    /// The members that haven't made the key change yet, each with its error. They catch up through background
+    /// replication.
     pub left: BTreeMap<NodeId, SwarmError>,
     /// Whether the change is committed and, if it stored a key, a majority of the voters has the key. Voters whose
     /// swarm is known to be disabled don't count.
@@ -57,11 +58,11 @@ pub struct KeyChangeOutcome {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct IpnsRecordOptions {
-    /// How long a record is valid.
+    /// How long each published IPNS record is valid.
     pub lifetime: Option<Duration>,
-    /// How long readers may cache a record.
+    /// How long resolvers may cache an IPNS record.
     pub ttl: Option<Duration>,
-    /// The minimum sequence number.
+    /// The minimum sequence number of the published IPNS record.
     pub sequence: Option<u64>,
     /// Whether publishing counts as successful even if the record reached neither the DHT nor a router.
     pub allows_offline: bool,
@@ -81,10 +82,11 @@ impl Client {
         Ok(KeySet { client: self.clone(), list, holder: None })
     }
 
-    /// Copies the cluster's keys to a new member, and returns a warning for each that it didn't get. May be repeated.
+    /// Copies the cluster's keys to a new member, and returns a warning for each key that the member didn't get. Safe
+    /// to repeat.
     ///
-    /// A member that was down during a removal still has the removed key. So a key is copied only if it is published,
-    /// which a removed key isn't, or if no responding voter lacks it.
+    /// A key is copied only if it is published, or if every responding voter has it. Any other key may be a removed key
+    /// that is left on a member that was down during the removal.
     #[doc(hidden)]
     pub async fn copy_keys_to(&self, member: NodeId) -> Vec<String> {
         let set = KeySet { client: self.clone(), list: self.key_list(Some(member)).await, holder: None };
@@ -251,7 +253,7 @@ impl KeySet {
     ///
     /// # Errors
     ///
-    /// [`SwarmError`]: the bytes are no key, or a member has another key under the name.
+    /// [`SwarmError`]: the bytes aren't a valid key, or a member has a different key under `name`.
     pub async fn import(&self, name: &str, key: PrivateKey) -> Result<KeyChangeOutcome, SwarmError> {
         // Start with a member that already holds this name: it rejects a different key before any member has stored
         // that key.
@@ -309,7 +311,8 @@ impl KeySet {
 
     /// Deletes a key from all members that hold it. The key must not be published.
     ///
-    /// To give up a key that no member has, pass its IPNS name. All members must then respond.
+    /// To make the cluster forget a lost key, which no member has any more, pass its IPNS name. All members must then
+    /// respond.
     ///
     /// # Errors
     ///
@@ -378,7 +381,8 @@ impl KeySet {
         Ok(self.at_first(holders, &publishing).await?.1)
     }
 
-    /// Stops publishing under a key. The key is given by its name or, also if no member holds it, by its IPNS name.
+    /// Stops publishing under a key. `key` is the key's name or its IPNS name. The IPNS name works even if no member
+    /// has the key.
     ///
     /// # Errors
     ///
@@ -478,5 +482,5 @@ fn shared(name: &str) -> Result<&str, SwarmError> {
 /// The maximum number of pages read from a node's key list: far more than a node's keys can fill.
 const PAGES_MAX: usize = 1_000;
 
-/// The pause between two attempts to reach a new member.
+/// The pause between two attempts to copy a key to a member that is still starting.
 const START_PAUSE: Duration = Duration::from_millis(200);

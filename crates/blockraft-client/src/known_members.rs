@@ -52,7 +52,7 @@ impl KnownMembers {
         self.state.lock().slots.iter().find(|slot| slot.member.node == node).map(Arc::clone)
     }
 
-    /// Adopts the members that a node reports, unless a node with a higher commit index has reported before.
+    /// Updates the known members from a node's `status`, unless a status with a higher commit index was seen before.
     pub(crate) fn learn(&self, status: &NodeStatus) {
         let Some(group) = status.groups.first().filter(|_| self.others == UnlistedMemberPolicy::Learn) else { return };
         let mut state = self.state.lock();

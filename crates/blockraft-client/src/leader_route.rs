@@ -27,11 +27,11 @@ pub(crate) struct LeaderRoute(Mutex<LeaderRouteState>);
 #[derive(Debug)]
 struct LeaderRouteState {
     is_allowed: bool,
-    /// The leader of the latest reported term.
+    /// The highest term for which a node has reported a leader, and that leader.
     leader: Option<(Term, NodeId)>,
     /// How strongly recent requests favour the leader route: small writes raise the score, and other requests lower it.
     score: usize,
-    /// When a request last failed on this route.
+    /// When a request that was sent directly to the leader last failed.
     failed_at: Option<Instant>,
     /// Which leader was last dialled, and when.
     dialled: Option<(NodeId, Instant)>,
@@ -108,8 +108,8 @@ fn is_recent(moment: Instant) -> bool {
 /// A client counts as busy when it has this many requests in flight.
 const REQUESTS_MANY: usize = 8;
 
-/// The size limit for the block of a small write while the client isn't busy. It equals the largest block that the
-/// `blockraft` program inlines.
+/// The maximum block size in bytes for which a put counts as a small write while the client has few requests in flight.
+/// It equals the largest block that the `blockraft` binary stores inline in the log.
 const QUIET_BYTES_MAX: usize = 16 << 10;
 
 /// The minimum score, in small writes, at which opening an additional connection to the leader is worthwhile.
@@ -119,5 +119,6 @@ const SCORE_MAX: usize = 2 * SCORE_MIN;
 /// How much a request that isn't a small write lowers the score. Each small write raises it by one.
 const OTHER_REQUEST_COST: usize = 16;
 
-/// How long the route stays disabled after a failure, and the time between two dials of one leader.
+/// How long the client stops sending writes directly to the leader after such a write has failed. This is also the
+/// minimum time between two dials of the same leader.
 const PAUSE: Duration = Duration::from_secs(10);

@@ -26,7 +26,7 @@ pub enum LeadershipTransferError {
     /// The leader runs an older release that doesn't support leadership transfers.
     #[error("the leader, node {leader}, {UPGRADE_NODE}")]
     OldRelease {
-        /// The leader.
+        /// The leader that got the request.
         leader: NodeId,
     },
     /// No leader accepted the request in time.
@@ -83,5 +83,5 @@ impl Client {
     }
 }
 
-/// The pause between two searches for the leader.
+/// The pause between two attempts to find the leader for a leadership transfer.
 const PAUSE: Duration = Duration::from_millis(200);

@@ -26,7 +26,7 @@ pub(crate) struct MemberHandle {
     pub(crate) member: MemberAddress,
     /// The address that last worked, and alternatives.
     endpoints: Arc<Mutex<MemberAddresses>>,
-    /// When and why the last dial failed; `None` if it succeeded.
+    /// When and why the last dial to this member failed; `None` if it succeeded.
     dial_failure: Arc<Mutex<Option<(Instant, MemberFailureKind)>>>,
     dialer: Arc<dyn Dialer>,
     state: Mutex<ConnectionState>,
@@ -51,7 +51,7 @@ struct MemberAddresses {
 struct ConnectionState {
     /// The connection, or the dial in progress.
     dialing: Option<SharedDial>,
-    /// Until this time, the client prefers other members.
+    /// The time until which the client avoids this member after a failure, and tries other members first.
     avoided_until: Option<Instant>,
     /// When the member responded last.
     heard_at: Option<Instant>,
@@ -76,7 +76,7 @@ impl MemberHandle {
         self.endpoints.lock().reached.clone()
     }
 
-    /// Records the address that the cluster reports.
+    /// Records the address that the cluster reports for this member, as an alternative to dial.
     pub(crate) fn learn(&self, address: PeerAddress) {
         self.endpoints.lock().told = Some(MemberAddress { node: self.member.node, address });
     }
@@ -125,7 +125,7 @@ impl MemberHandle {
         (2 * trip).clamp(PROBE_TIMEOUT, PROBE_TIMEOUT_MAX)
     }
 
-    /// Records the duration of a response.
+    /// Lowers the estimate of the round-trip time to `time`, the duration of a request, if that is shorter.
     fn record_response_time(&self, time: Duration) {
         self.trip_micros.fetch_min(micros(time), Ordering::Relaxed);
     }
@@ -393,7 +393,7 @@ fn micros(time: Duration) -> u64 {
     u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
 }
 
-/// How long other members are preferred after a failure.
+/// How long the client avoids a member after that member has failed, and tries other members first.
 const AVOIDED_FOR: Duration = Duration::from_secs(1);
 
 /// The minimum timeout of a liveness check. Including the silence before the check, the client fails over from a silent
@@ -403,7 +403,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_millis(150);
 /// The maximum timeout of a liveness check.
 const PROBE_TIMEOUT_MAX: Duration = Duration::from_secs(2);
 
-/// How long one address is dialled before the next is dialled as well.
+/// How long a dial to one of a member's addresses runs before the member's next address is dialled in parallel.
 const HEAD_START: Duration = Duration::from_millis(50);
 
 /// How long the result of a liveness check is reused.

@@ -14,7 +14,8 @@ use crate::pool::MemberResponse;
 use crate::references::check;
 
 impl Client {
-    /// Makes an owner, or changes its rights. A new owner has no quota, no references, and may not share.
+    /// Creates an owner, or changes its rights. By default, a new owner has no quota, may not update any reference, and
+    /// may not create `public/` pins.
     ///
     /// # Errors
     ///
@@ -58,7 +59,8 @@ impl Client {
         }
     }
 
-    /// The bytes of garbage of each owner on a [page](Self::owners). Garbage uses disk space, but no quota.
+    /// Returns the size in bytes of the garbage of each owner on a [page](Self::owners): the blocks left behind by its
+    /// failed uploads and former pins. Garbage uses disk space, but doesn't count against the quota.
     ///
     /// # Errors
     ///

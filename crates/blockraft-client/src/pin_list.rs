@@ -22,13 +22,13 @@ pub struct PinList {
 /// A pin in a listing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NamedPin {
-    /// The root.
+    /// The root CID of the pinned DAG.
     pub root: Cid,
-    /// How much the pin covers.
+    /// Which blocks the pin covers, such as the root block alone or the whole DAG.
     pub extent: PinExtent,
     /// The name; empty for a pin without a name.
     pub name: String,
-    /// Whether the pin covers all its blocks. Blocks that aren't covered yet may be absent or collected.
+    /// Whether the pin already protects all of its blocks. Until it does, some may be absent or garbage-collected.
     pub is_complete: bool,
 }
 

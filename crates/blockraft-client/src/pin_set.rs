@@ -107,10 +107,10 @@ impl PinSet {
         }
     }
 
-    /// Removes pins of `root`, including incomplete ones. Returns the widest extent among the pins; `None` if there was
-    /// none.
+    /// Removes pins of `root`, including incomplete ones. Returns the widest extent among the removed pins, or `None`
+    /// if no pin was removed.
     ///
-    /// Only the set's own pins are removed: a set without an owner leaves the pins of all owners alone.
+    /// Only pins of this pin set's owner are removed. A pin set without an owner removes only pins that have no owner.
     ///
     /// # Errors
     ///

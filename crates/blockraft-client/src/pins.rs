@@ -43,12 +43,12 @@ pub enum DagError {
     /// Blocks of the DAG are absent, so no block was pinned.
     #[error("{} blocks below {root} are absent, including {}: put them first", missing.len(), first(missing))]
     Incomplete {
-        /// The root.
+        /// The root of the DAG that was to be pinned.
         root: Cid,
         /// Absent blocks, nearest to the root first; possibly not all.
         missing: Vec<Cid>,
     },
-    /// The pin can't be set.
+    /// The cluster refused to set the pin or to change the reference.
     #[error("{reason}")]
     Impossible {
         /// The reason, as the node reports it.
@@ -76,7 +76,7 @@ pub enum DagError {
     /// Nothing was done, because a member isn't known to run a release that supports the request.
     #[error("node {node} isn't known to run a release that supports the request: upgrade the node, or start it")]
     MemberTooOld {
-        /// The member.
+        /// The member that may run an older release.
         node: NodeId,
     },
     /// The node runs an older release that doesn't support the request.
@@ -124,7 +124,8 @@ impl Client {
         }
     }
 
-    /// Removes a page of blocks like [`collect`](Self::collect), and also counts the unpinned blocks that stay.
+    /// Runs GC on one page of the block listing like [`collect`](Self::collect), and also counts the unpinned blocks
+    /// that it doesn't delete.
     ///
     /// # Errors
     ///

@@ -31,7 +31,8 @@ use crate::typed_request::{DecodedResponse, TypedRequest};
 use crate::unavailable::{MemberFailureKind, Unavailable};
 use crate::write_batcher::WriteBatcher;
 
-/// The members, the current member, and the client's sessions, writes and positions.
+/// The shared state of a client: the known members, the member that gets the next request, the session, the batched
+/// writes and the log positions seen so far.
 #[derive(Debug)]
 pub(crate) struct MemberPool {
     pub(crate) known_members: KnownMembers,
@@ -52,7 +53,7 @@ pub(crate) struct MemberPool {
 /// The log positions seen in responses.
 #[derive(Clone, Copy, Debug, Default)]
 struct ObservedPositions {
-    /// The highest position of all responses.
+    /// The highest log position that any response has reported.
     highest: Position,
     /// The member that responded last, and the position of its response. Status responses don't count, since the client
     /// also requests them in the background.
@@ -132,12 +133,12 @@ impl MemberPool {
         }
     }
 
-    /// The highest position of all responses so far.
+    /// The highest log position that any response has reported so far.
     pub(crate) fn position(&self) -> Position {
         self.seen.lock().highest
     }
 
-    /// The member that responded last, and the position of its response.
+    /// The member that responded last, and the log position that its response reported.
     pub(crate) fn last_response(&self) -> Option<(NodeId, Position)> {
         self.seen.lock().last
     }
@@ -157,7 +158,8 @@ impl MemberPool {
         RetryState::new(self.options.request_time_max)
     }
 
-    /// The next member to ask; `None` when all members have failed in this round.
+    /// Returns the next member to try for a request; `None` once every member has failed in the current pass over the
+    /// members.
     pub(crate) fn next(&self, attempts: &RetryState) -> Option<Arc<MemberHandle>> {
         attempts.next(&self.known_members.slots(), self.current())
     }
@@ -171,7 +173,7 @@ impl MemberPool {
         Ok(())
     }
 
-    /// Asks a member for all members, in the background.
+    /// Refreshes the client's member list in the background, by requesting the status of the member `slot`.
     pub(crate) fn discover_members(self: &Arc<Self>, slot: Arc<MemberHandle>) {
         let pool = Arc::clone(self);
         tokio::spawn(async move {
@@ -184,7 +186,7 @@ impl MemberPool {
         });
     }
 
-    /// Adopts the members and the leader that a node reports.
+    /// Updates the client's member list and known leader from a node's `status`.
     pub(crate) fn learn(&self, status: &NodeStatus) {
         if self.options.others == UnlistedMemberPolicy::Learn {
             self.known_members.learn(status);
@@ -284,7 +286,7 @@ impl MemberPool {
         })
     }
 
-    /// A member that has refused any request for a full disk since `then`.
+    /// Returns a member that has refused a request since `then` because a disk is full, if there is one.
     pub(crate) fn full_since(&self, then: Instant) -> Option<NodeId> {
         self.seen.lock().full.and_then(|(node, when)| (then <= when).then_some(node))
     }
@@ -310,7 +312,8 @@ impl MemberPool {
         Box::pin(async move { self.attempt_among(slot, operation, kind, &mut RetryState::until(deadline)).await })
     }
 
-    /// Sends a request to a member, as one of `attempts`. Progress at the node extends the deadline for all of them.
+    /// Makes one attempt to send a request to a member. If the node reports progress, the deadline in `attempts` is
+    /// extended, for later retries too.
     async fn attempt_among<Q: TypedRequest>(
         &self,
         slot: &MemberHandle,

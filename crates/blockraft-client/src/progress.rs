@@ -121,10 +121,11 @@ const STEP_TIME_MAX: Duration = Duration::from_secs(20);
 /// copies share a link with each other and with other puts.
 const BYTES_PER_SECOND_MIN: u64 = 4 << 10;
 
-/// The maximum extension of a deadline. By then the node has given up on the put.
+/// The maximum extension of a put's deadline while the node replicates the blocks to its peers. By then the node has
+/// given up on the put.
 const DELAY_MAX: Duration = Duration::from_secs(600);
 
-/// The pause before each progress query.
+/// The pause before each query that asks the node how a slow request is progressing.
 const QUERY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The maximum number of multihashes in a progress query. Queries stay small so that the client doesn't mistake them

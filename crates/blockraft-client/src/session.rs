@@ -33,7 +33,7 @@ struct AbandonedCommands {
 pub(crate) struct PendingCommands {
     session: Arc<Session>,
     first: SessionSequenceNumber,
-    /// The block of each command.
+    /// For each command, the multihash of the block that it writes.
     names: Vec<Multihash>,
     has_response: bool,
 }
@@ -68,7 +68,7 @@ impl Session {
         self.abandoned.lock().iter().any(|abandoned| first_unanswered <= abandoned.last && is_ours(abandoned))
     }
 
-    /// Whether an abandoned command may still be carried out.
+    /// Whether the cluster may still apply a command of this session that no caller waits for any more.
     pub(crate) fn is_open(&self) -> bool {
         !self.abandoned.lock().is_empty()
     }

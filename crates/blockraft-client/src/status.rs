@@ -26,7 +26,7 @@ pub enum StatusError {
     /// The client doesn't know the node.
     #[error("node {node} is not a member known to the client")]
     UnknownNode {
-        /// The node.
+        /// The id of the unknown node.
         node: NodeId,
     },
     /// The node doesn't respond.

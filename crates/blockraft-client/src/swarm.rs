@@ -29,7 +29,7 @@ pub enum SwarmError {
     /// The member that must handle the request is unreachable.
     #[error("node {node} is not available: {failure}")]
     Away {
-        /// The member.
+        /// The unreachable member.
         node: NodeId,
         /// Why the member couldn't be reached.
         failure: MemberFailureKind,
@@ -37,13 +37,13 @@ pub enum SwarmError {
     /// No member can handle the request: each one is down, or lacks a required setting.
     #[error("no member can serve the request ({})", reasons.join("; "))]
     NoMember {
-        /// The reason for each member.
+        /// For each member, why it can't handle the request.
         reasons: Vec<String>,
     },
     /// The member tried and failed.
     #[error("node {node}: {cause}")]
     Failed {
-        /// The member.
+        /// The member at which the request failed.
         node: NodeId,
         /// The kind of failure, which tells the caller what to do.
         fault: SwarmFailureKind,
@@ -53,15 +53,15 @@ pub enum SwarmError {
     /// The request can't be carried out as it is.
     #[error("{reason}")]
     Invalid {
-        /// What is wrong.
+        /// What is wrong with the request.
         reason: String,
     },
-    /// The fetch has ended without all blocks.
+    /// The fetch of a DAG from the IPFS network stopped before all blocks arrived.
     #[error("the fetch stopped before all blocks arrived: {reason}")]
     Unfetched {
         /// The reason, including the peers that were asked.
         reason: String,
-        /// The last status.
+        /// The status of the fetch when it stopped.
         status: Box<FetchStatus>,
     },
     /// No member that responds has the key.
@@ -69,13 +69,13 @@ pub enum SwarmError {
     NoKey {
         /// The name of the key.
         name: String,
-        /// Members that may have the key.
+        /// The members that didn't list their keys, and so may have this key.
         unasked: Vec<NodeId>,
     },
     /// Members hold different keys under one name; see [`KeySet::of_member`](crate::KeySet::of_member).
     #[error("members hold different keys under the name {name:?} ({})", keys.join("; "))]
     Conflict {
-        /// The name of the keys.
+        /// The name under which the members hold different keys.
         name: String,
         /// For each conflicting key, a sentence with its IPNS name and the members that have it.
         keys: Vec<String>,
@@ -134,8 +134,8 @@ impl Client {
                 self.status_of(node).await.iter().for_each(|status| self.pool.learn(status));
                 continue;
             }
-            // A member has responded a second time, so all members were asked. Continue only if one of them may still
-            // accept the request.
+            // This member has declined the request a second time, so all members were asked. Retry only if a member
+            // that hasn't declined may still accept the request.
             let mut others = attempts.unavailable(&self.pool.known_members.slots()).members;
             let reasons = others.iter().map(|member| format!("node {}: {}", member.node, member.failure));
             let reasons = reasons.collect();
@@ -233,5 +233,6 @@ impl TypedRequest for SwarmOperation {
     }
 }
 
-/// The extra time for DHT requests: longer than a node spends on one DHT record.
+/// The time added to the request timeout for resolving or publishing an IPNS name. It is longer than a node spends on
+/// one DHT record.
 const DHT_TIME: Duration = Duration::from_secs(90);

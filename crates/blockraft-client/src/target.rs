@@ -1,4 +1,4 @@
-//! The subject of a read or a delete: a stored block, or the bytes inside a CID.
+//! Identifies the block to read or delete: a stored block, or a block whose bytes are inlined in its CID.
 
 use blockraft_blocks::{Cid, CidTarget, Multihash};
 

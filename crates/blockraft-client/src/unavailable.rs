@@ -19,7 +19,7 @@ pub struct Unavailable {
 /// The failure of a member.
 #[derive(Clone, Debug)]
 pub struct MemberFailure {
-    /// The member.
+    /// The id of the member that failed.
     pub node: NodeId,
     /// The member's address.
     pub address: PeerAddress,
@@ -43,7 +43,7 @@ pub enum MemberFailureKind {
     /// Another node responds at the address.
     #[error("{}", describe_responder(*found))]
     OtherNode {
-        /// The node that responded.
+        /// The id of the node that responded instead of the expected member.
         found: NodeId,
     },
     /// The member refuses the client's key, which has been revoked.
@@ -160,7 +160,7 @@ impl Unavailable {
         self.members.iter().any(|member| member.failure.may_lack_space())
     }
 
-    /// The message without the list of members.
+    /// The error message, without the failures of the individual members.
     #[doc(hidden)]
     #[must_use]
     pub fn outline(&self) -> &'static str {

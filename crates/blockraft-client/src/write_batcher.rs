@@ -68,7 +68,7 @@ struct QueuedWrite<T, O> {
     requester: oneshot::Sender<O>,
 }
 
-/// A request in flight for several callers, with the writes `first` to `last`.
+/// A request in flight for several callers. It contains the writes with the sequence numbers `first` to `last`.
 #[derive(Debug)]
 struct SharedBatchRequest {
     first: u64,
@@ -229,8 +229,8 @@ impl<T, O> WriteBatcher<T, O> {
         is_full
     }
 
-    /// Takes one permit beyond the limit, if the write is still waiting and no other caller has taken that extra
-    /// permit.
+    /// Lets write `number`, which has waited too long, start a request beyond the limit on concurrent requests. Returns
+    /// false if the write has left the queue, or if another write has already taken the one extra permit.
     fn needs_one_more(&self, number: u64) -> bool {
         let mut state = self.state.lock();
         let needs = !state.is_one_more && state.queue_index_of(number).is_some();
@@ -343,7 +343,7 @@ const REQUESTS_MAX: usize = 8;
 /// The maximum number of writes in a request.
 const WRITES_MAX: usize = 64;
 
-/// How long a write waits before an additional request begins.
+/// How long a queued write waits for the requests in flight to end, before an additional request is started for it.
 const WAIT_MAX: Duration = Duration::from_millis(50);
 
 /// How long the request limit stays raised to two after a write has waited for `WAIT_MAX`.

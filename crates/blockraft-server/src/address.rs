@@ -24,13 +24,13 @@ pub enum AddressError {
     /// The host looks like an IPv4 address, but isn't valid.
     #[error("{host} is not an IPv4 address: expected four numbers of at most 255, such as 10.0.0.1:4001")]
     NoIpv4 {
-        /// The text before the port.
+        /// The host part of the address: the text before the port.
         host: String,
     },
     /// The name resolves to no address.
     #[error("{address} resolves to no IP address: use an IP address of this machine, or 0.0.0.0 with the port for all")]
     Unknown {
-        /// The name and the port.
+        /// The host name and port that couldn't be resolved.
         address: PeerAddress,
         /// The resolver's error.
         source: io::Error,

@@ -47,7 +47,8 @@ pub fn tell(path: &Path, moved: &MemberAddresses) -> Result<(), DataDirError> {
     file.replace(path)
 }
 
-/// Reads the addresses that the cluster didn't know yet from the data directory at `path`.
+/// Reads `addresses.toml` in the data directory at `path`: the members' new addresses that the cluster's configuration
+/// didn't have yet.
 pub(crate) fn read(path: &Path) -> Result<MemberAddresses, DataDirError> {
     read_file(path.join(FILE))
 }
@@ -164,8 +165,8 @@ fn remove_known(
     told.retain(|node, address| {
         let said = known.addresses.get(node);
         let agrees = said.is_some_and(|said| said == address.as_str());
-        // For another member, an address that reached the configuration since the start is newer than the file's entry.
-        // For this node, the file is always right.
+        // Drop another member's entry if its address in the Raft configuration has changed since this node started:
+        // that address is newer than the file's. For this node's own address, the file always takes precedence.
         let is_news = *node != ourselves && said.is_some() && said != before.addresses.get(node);
         !agrees && !is_news && !known.is_removed(*node)
     });

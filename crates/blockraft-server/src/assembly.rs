@@ -161,7 +161,7 @@ pub(crate) async fn assemble(
             // cluster's permission to rebuild.
             catalog_health.iter().filter(|health| health.is_damaged()).for_each(|health| demand_rebuild(health));
         })?;
-        // Set the policy at once, because the bucket's background tasks have already started.
+        // Set the tiered storage policy at once, because the bucket's background tasks have already started.
         node.set_cold_policy(cold);
         node.set_bucket_opener(opener);
         if let Some(Err(error)) = record.map(|record| record.mark_used(directory)) {

@@ -325,7 +325,8 @@ impl CaDirectory {
         self.clients_by(unexpired, &revoked)
     }
 
-    /// Lists each client with its newest key that isn't `ignored`, from this directory or from `copied`.
+    /// Lists each client with its newest key that isn't in `ignored`. The keys come from this directory's certificates
+    /// and from `copied`, the records replicated from the cluster.
     fn clients_by(
         &self,
         copied: impl Iterator<Item = IssuedKeyRecord>,

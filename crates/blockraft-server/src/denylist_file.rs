@@ -50,7 +50,8 @@ impl DenylistFile {
         Ok((file, list.unwrap_or_default()))
     }
 
-    /// Refuses a blank file if this node had a list before, so that a restart doesn't lift its denials.
+    /// Fails if the denylist file is blank although this node had a denylist before, so that a restart doesn't unblock
+    /// the denied content.
     pub(crate) fn check_in(&self, data_dir: &Path) -> Result<(), anyhow::Error> {
         ensure!(!(self.is_blank && is_present(&data_dir.join(MARKER_FILE))?), self.blank_message());
         Ok(())

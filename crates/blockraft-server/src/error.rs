@@ -48,7 +48,7 @@ pub enum ErrorKind {
     CatalogDamaged,
 }
 
-/// The context of an error that comes from a damaged catalog.
+/// The context that is attached to an error whose cause is a damaged catalog.
 #[derive(Clone, Copy, Debug, Error)]
 pub(crate) enum CatalogDamage {
     #[error("the catalog is damaged; the next start rebuilds it, if the log or the other members can supply it")]
@@ -82,7 +82,7 @@ pub enum Removed {
     AsPeerSays {
         /// The removed node.
         node: NodeId,
-        /// A node reporting the removal.
+        /// The peer that reported the node as removed.
         by: NodeId,
     },
 }
@@ -140,7 +140,7 @@ impl ErrorKind {
     }
 }
 
-/// [`ErrorKind::because`] for results.
+/// Wraps the error of a `Result` in a `ServerError` of a given kind, with [`ErrorKind::because`].
 pub(crate) trait ResultErrorKindExt<T> {
     fn or_kind(self, kind: ErrorKind) -> Result<T, ServerError>;
 }

@@ -17,7 +17,7 @@ pub struct TokenGrant {
     pub scope: TokenScope,
     /// The maximum total number of bytes that may be stored with the token.
     pub quota: Option<u64>,
-    /// The expiry in seconds since 1970.
+    /// When the token expires, in seconds since 1970.
     pub end: Option<u64>,
 }
 
@@ -52,7 +52,7 @@ pub enum HttpTokenError {
 }
 
 impl TokenGrant {
-    /// Rights without a quota and without an expiry.
+    /// Creates a grant for `scope`, with no quota and no expiry.
     #[must_use]
     pub const fn new(scope: TokenScope) -> Self {
         Self { scope, quota: None, end: None }

@@ -43,7 +43,7 @@ pub(crate) fn init_single_node(directory: &Path, address: SocketAddr) -> Result<
     Ok(single_node_data_dir(directory))
 }
 
-/// The only settings file among the [`files`] of `dir`.
+/// Returns the settings file among the candidate [`files`] of `dir`, if any. Fails if there are several.
 pub(crate) fn settings_file(dir: &Path) -> Result<Option<PathBuf>, anyhow::Error> {
     let mut files = files(dir, SETTINGS);
     if let [own, outer, ..] = files.as_slice() {

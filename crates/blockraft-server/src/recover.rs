@@ -171,7 +171,8 @@ fn survey_present(directory: &DataDir, genesis: &Membership) -> Result<DataDirSt
     Ok(DataDirStateSummary { cluster: stopped.cluster, remnant: stopped.survey(&log)? })
 }
 
-/// Whether an earlier start found the data directory rolled back: another member has seen the node further ahead.
+/// Whether an earlier start found the data directory rolled back: another member has seen a newer state of this node
+/// than the directory holds.
 ///
 /// # Errors
 ///

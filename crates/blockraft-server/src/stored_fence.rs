@@ -43,7 +43,8 @@ impl StoredRemovalFence {
     }
 }
 
-/// Fences a running node because of `by`, which needn't be a voter, and stores the fence.
+/// Fences a running node because node `by`, which needn't be a voter, shows that this node must stop serving. Saves the
+/// fence to disk.
 pub(crate) async fn raise(node: &Node, by: NodeId) {
     let fence = Arc::clone(node.removal_fence());
     // Use `restore`, which raises the fence even if `by` isn't a voter. The no-op writer is ignored: the `report` below

@@ -62,7 +62,7 @@ impl Supervisor {
         tasks.spawn("scrub file", assembled.scrub_file.clone().keep(node.clone()));
         tasks.spawn("membership file", follow(node.clone(), path.to_owned()));
         tasks.spawn("witness file", persist_high_water_marks(node.clone(), directory.witness()));
-        // The error can be ignored: an unreadable file would have stopped the start.
+        // A read error can be ignored: the node wouldn't have started if `addresses.toml` were unreadable.
         let (pending, pending_addresses) = watch::channel(address_file::read(path).unwrap_or_default());
         tasks.spawn_finite(
             "own address",
@@ -146,7 +146,8 @@ impl Supervisor {
         if let Some(http) = self.http.take() {
             http.stop().await;
         }
-        // Stop the swarm after the last request, which would otherwise reach a node without a swarm.
+        // Stop the swarm only after the last client request has ended, so that no request finds the node without its
+        // swarm.
         if let Some(swarm) = self.swarm.take() {
             swarm.stop().await;
         }

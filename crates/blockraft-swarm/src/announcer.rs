@@ -40,7 +40,8 @@ pub(crate) struct DhtAnnouncer {
     pub(crate) host: SwarmHost,
     pub(crate) share: BlockSharingPolicy,
     pub(crate) counters: Arc<SwarmCounters>,
-    /// See [`ValidatedSwarmSettings::network`](crate::plan::ValidatedSwarmSettings::network).
+    /// Identifies the DHT that this node announces to; see
+    /// [`ValidatedSwarmSettings::network`](crate::plan::ValidatedSwarmSettings::network).
     pub(crate) network: String,
     pub(crate) has_public_dht: bool,
 }
@@ -58,7 +59,8 @@ pub(crate) struct PendingAnnouncements {
     pub(crate) tracks: [ProvideSweepQueue; 2 + OVERTAKING_MAX],
     /// What recent sweeps have learned about the DHT.
     keyspace: Arc<Mutex<KeyspaceMap>>,
-    /// Keys that this round announced before a restart. Each is skipped once.
+    /// The DHT keys that the current announcement round had already announced before the node restarted. Each is
+    /// skipped once.
     earlier: HashSet<KeyspacePoint>,
     /// Announced keys that aren't in the receipts file yet.
     unsaved: Arc<Mutex<Vec<KeyspacePoint>>>,
@@ -74,7 +76,8 @@ pub(crate) struct ProvideSweepQueue {
 }
 
 enum AnnounceOutcome {
-    /// A checked key, and the keys that its block links to; `None` if the block isn't shared.
+    /// A key whose block was checked against the sharing policy, and the keys that the block links to; `None` if the
+    /// block isn't shared with the IPFS network.
     Checked(AnnounceBacklogKey, Result<Option<Vec<AnnounceBacklogKey>>, ReadError>),
     /// The index of the queue whose sweep finished, and its keys that no peer accepted.
     Swept(usize, HashSet<Multihash>),
@@ -317,7 +320,8 @@ impl PendingAnnouncements {
                 let swept = take(&mut track.sweeping);
                 track.unswept.store(0, Ordering::Relaxed);
                 if !left.is_empty() {
-                    // Resets the keyspace map, which may have marked peers as failed because of the outage.
+                    // No peer accepted some of the keys, which suggests a network outage. Reset the keyspace map, which
+                    // may have marked healthy peers as failed during the outage.
                     self.keyspace = Arc::default();
                     let failed = swept.into_iter().filter(|key| left.contains(&key.dag_node.multihash));
                     failed.chain(take(&mut track.checked)).rev().for_each(|key| backlog.put_back(key));

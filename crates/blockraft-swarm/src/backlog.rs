@@ -10,7 +10,7 @@ use blockraft_catalog::{DagNodeId, PinId};
 pub(crate) struct AnnounceBacklog {
     /// One queue per [`AnnouncePriority`].
     queues: [VecDeque<AnnounceBacklogKey>; 4],
-    /// Hashes of the non-root blocks that this round has queued.
+    /// Hashes of the non-root blocks that the current announcement round has already queued.
     taken: HashSet<u64>,
     hasher: RandomState,
     /// How many of the blocks in `taken` have [`AnnouncePriority::Other`].
@@ -36,7 +36,7 @@ pub(crate) enum AnnouncePriority {
     /// The root of a pin that was created after the announcement round began.
     NewRoot,
     OldRoot,
-    /// A file or a directory.
+    /// The root block of a file or directory inside a pinned DAG.
     Entry,
     Other,
 }

@@ -27,8 +27,8 @@ pub(crate) struct BlockSupplierCandidates {
 pub(crate) struct ProviderFinder {
     /// The delegated router to query; `None` for the DHT.
     pub(crate) router: Option<Arc<DelegatedRouter>>,
-    /// Permits reserved for the first lookups of fetches, so that fetches that keep finding nothing can't take them
-    /// all.
+    /// Permits reserved for the first provider lookups of each fetch, so that the repeated lookups of fetches that keep
+    /// finding nothing can't starve new fetches.
     pub(crate) first_lookups: Arc<Semaphore>,
     pub(crate) later_lookups: Arc<Semaphore>,
 }

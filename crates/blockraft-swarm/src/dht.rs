@@ -151,7 +151,7 @@ const UNREAD_MAX: usize = 128;
 
 const REFRESH_PAUSE_MIN: Duration = Duration::from_millis(500);
 
-/// The pause between refreshes in a DHT with fewer than [`REPLICAS`] live peers.
+/// The maximum pause between refreshes of the routing table in a DHT with fewer than [`REPLICAS`] live peers.
 const REFRESH_PAUSE_SMALL: Duration = Duration::from_secs(10);
 
 const REFRESH_PAUSE_LARGE: Duration = Duration::from_secs(120);

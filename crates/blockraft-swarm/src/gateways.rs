@@ -258,7 +258,7 @@ const CAR: &str = "application/vnd.ipld.car; version=1; order=dfs; dups=n";
 
 const TOO_LONG: &str = "sent more than block_bytes_max";
 
-/// How long to wait for a response to begin.
+/// The maximum time to wait for a gateway's response to begin.
 const SEARCH_TIME_MAX: Duration = Duration::from_secs(30);
 
 const OF_FETCH: GatewayLimits = GatewayLimits { requests: 8, passes: 0, files: 8 };

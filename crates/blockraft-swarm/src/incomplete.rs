@@ -8,7 +8,7 @@ use blockraft_catalog::PinId;
 #[derive(Debug, Default)]
 pub(crate) struct IncompletePins {
     pins: BTreeSet<PinId>,
-    /// The pin after which the next check continues; `None` to start at the oldest pin.
+    /// The pin after which the next check of the incomplete pins continues; `None` to start at the oldest pin.
     after: Option<PinId>,
 }
 

@@ -103,7 +103,8 @@ impl<C: AsyncRead + AsyncWrite + Unpin> StreamMuxer for YamuxMuxer<C> {
 /// response, so the limit must exceed the number of blocks requested from a peer at once, plus the DHT's 32 streams.
 const STREAMS_MAX: usize = 256;
 
-/// How much the windows of all streams together may grow beyond their first 256 KiB.
+/// The maximum number of bytes by which the receive windows of a connection's streams may grow in total, beyond the
+/// initial 256 KiB of each stream.
 const GROWTH_BYTES_MAX: usize = 16 << 20;
 
 /// The maximum payload size of a Yamux frame, chosen so that a frame and its header fit into one Noise message.

@@ -52,7 +52,7 @@ impl PeerCacheFile {
         lines.filter(|_| is_own).filter_map(|line| PeerAddress::parse(line).ok()).take(REMEMBERED_MAX).collect()
     }
 
-    /// Keeps saving the responsive DHT peers to the file.
+    /// Periodically saves the responsive DHT peers to this node's file of known peers.
     pub(crate) async fn keep(self, host: SwarmHost) {
         let mut pause = FIRST_RECORD_AFTER;
         loop {

@@ -111,7 +111,7 @@ async fn assemble(share: BlockSharingPolicy) -> Result<Libp2pSwarm, SwarmError> 
         let announcer = DhtAnnouncer { host: host.clone(), share, counters, network, has_public_dht };
         tasks.spawn(watch.endless("swarm announcements", announcer.run()));
     }
-    // Skips this node's own id, so that all members can use the same list.
+    // Skip this node's own peer id, so that all members can use the same `swarm_peers` list.
     let peers: Vec<_> = plan.peers.iter().filter(|named| named.peer != host.id).cloned().collect();
     for named in &peers {
         tasks.spawn(watch.endless("swarm peer", keep_connected(host.clone(), Arc::clone(&counters), named.clone())));

@@ -14,7 +14,8 @@ pub(crate) struct ValidatedSwarmSettings {
     pub(crate) filter: DialFilter,
     pub(crate) listen: Vec<Multiaddr>,
     pub(crate) addresses: Vec<Multiaddr>,
-    /// The HTTP items of `swarm_addresses`. They don't replace the listening addresses.
+    /// The HTTP gateway addresses in `swarm_addresses`. Unlike that setting's other addresses, they are advertised in
+    /// addition to the listening addresses, not instead of them.
     pub(crate) gateway_addresses: Vec<Multiaddr>,
     pub(crate) peers: Vec<PeerAddress>,
     pub(crate) bootstrap: Vec<PeerAddress>,
@@ -75,7 +76,8 @@ impl ValidatedSwarmSettings {
         self.key.is_none() && self.dht.as_ref().is_some_and(|dht| dht.as_ref() == PUBLIC_DHT)
     }
 
-    /// The settings that distinguish one DHT from another, on one line.
+    /// Returns one line of text that identifies the DHT: its protocol, the bootstrap peers and the fingerprint of the
+    /// private network's key.
     pub(crate) fn network(&self) -> String {
         let mut words: Vec<_> = self.dht.iter().map(ToString::to_string).collect();
         words.extend(self.bootstrap.iter().map(ToString::to_string));

@@ -59,8 +59,9 @@ pub(crate) struct PinFingerprint {
 }
 
 impl AnnounceRoundPosition {
-    /// Reads the saved position as of the time `clock`. Returns `None` if the file is damaged, the terms differ, the
-    /// clock went back, or the round is over.
+    /// Reads the saved progress of an announcement round, and advances its age to the wall-clock time `clock`. Returns
+    /// `None` if the file is damaged, the round's settings differ from `terms`, the clock went back, or the round is
+    /// over.
     pub(crate) fn read(path: &Path, terms: &str, clock: Duration) -> Option<Self> {
         let saved: Self = serde_json::from_slice(&fs::read(path).ok()?).ok()?;
         let age = saved.age.checked_add(clock.checked_sub(saved.clock)?)?;
@@ -74,8 +75,8 @@ impl AnnounceRoundPosition {
         fs::rename(draft, path)
     }
 
-    /// Advances the round's age. The monotonic clock or the wall clock may have stood still, so the one that has moved
-    /// more counts.
+    /// Advances the announcement round's age by `elapsed` (monotonic time), or by the wall clock's progress up to
+    /// `clock` if that is more. Either clock may have stood still.
     pub(crate) fn grow_older(&mut self, elapsed: Duration, clock: Duration) {
         self.age = self.age.saturating_add(elapsed.max(clock.saturating_sub(self.clock)));
         self.clock = clock;
@@ -113,7 +114,7 @@ pub(crate) fn wall_clock() -> Duration {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 
-/// The name of the position's file in the swarm's directory.
+/// The name of the file in the swarm's directory that stores the progress of the announcement round.
 pub(crate) const FILE: &str = "announced";
 
 pub(crate) const WAITING_MAX: usize = 1_024;

@@ -18,7 +18,8 @@ pub(crate) enum Provider {
     Http(Url),
 }
 
-/// The providers taken from one lookup. Those without a usable address have their own limit, so they displace no others.
+/// The providers selected from the results of one lookup. Providers without a usable address count against a separate
+/// limit, so that they don't displace dialable ones.
 #[derive(Debug, Default)]
 pub(crate) struct ProviderSelection {
     dialable: HashSet<Provider>,

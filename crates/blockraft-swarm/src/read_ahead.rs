@@ -222,7 +222,8 @@ impl CarDownload {
             let stall_timeout = if state.early_bytes < EARLY_BYTES_MAX { STALL_TIMEOUT } else { POLL_PERIOD };
             state.moved.is_some_and(|moved| moved.elapsed() < stall_timeout)
         };
-        // Waits at least once, because the wants that drain the buffer may follow right after this one.
+        // Once the download has begun, wait for at least one poll period even if its buffer is full: the wants that
+        // drain the buffer may follow right after this one.
         let mut waits = self.state.lock().moved.is_some();
         while waits {
             sleep(POLL_PERIOD).await;

@@ -17,11 +17,11 @@ pub(crate) struct AnnounceRound {
     share: BlockSharingPolicy,
     pub(crate) backlog: AnnounceBacklog,
     pub(crate) position: AnnounceRoundPosition,
-    /// The stage that was reached before a restart.
+    /// The stage that this announcement round had reached before the node restarted.
     resumed: AnnounceRoundStage,
     /// The cursor for listing the pins that existed when the round began; `None` once the listing is complete.
     listing: Option<Option<Multihash>>,
-    /// The approximate number of shared roots that the listing has yet to reach.
+    /// The approximate number of shared pin roots that this round has yet to read from the pin list.
     pub(crate) unlisted: u64,
     /// The newest pin that the listing of existing pins includes. Later pins are treated as new.
     newest_old: Option<PinId>,
@@ -78,7 +78,7 @@ impl AnnounceRound {
         self.listing.is_some() && self.backlog.queue(AnnouncePriority::OldRoot).is_empty()
     }
 
-    /// Adds the next page of older pins to the round.
+    /// Reads the next page of the pins that existed when the announcement round began, and adds them to the round.
     pub(crate) async fn list_old(&mut self) -> Result<(), ReadError> {
         let Some(after) = self.listing else { return Ok(()) };
         let page = self.share.node.pin_set().list(after, Consistency::Local).await?.value;

@@ -32,7 +32,7 @@ pub(crate) fn filtered(layers: ConnectionLayers, filter: DialFilter, dns: DnsRes
     FilteredTransport { listening, arrivals, dialler: Arc::new(FilteringDialler { layers, filter, dns }) }.boxed()
 }
 
-/// The transport of a peer in the public network.
+/// Builds a transport for tests, configured like that of a peer in the public IPFS network.
 #[cfg(test)]
 pub(crate) fn transport(
     key: &libp2p::identity::Keypair,
@@ -152,8 +152,8 @@ async fn attempt(
 /// The maximum number of socket addresses that are tried for one multiaddress.
 const SOCKETS_MAX: u32 = 8;
 
-/// The head start of each socket address over the next, and of plain TCP over WebSocket. A peer that responds quickly
-/// gets only one connection.
+/// When dialling, the delay before the next socket address is tried, and before WebSocket is tried after plain TCP. A
+/// peer that responds within this time gets only one connection.
 const HEAD_START: Duration = Duration::from_millis(250);
 
 const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(10);

@@ -57,7 +57,8 @@ impl WebClient {
         Arc::new(Self { guard: filter.map(|filter| Arc::new(FilteringResolver { filter, dns })), clients, pauses })
     }
 
-    /// Fails if a URL of the settings needs certificates that the system lacks.
+    /// Checks that an HTTP client can be built for each configured URL. Fails if a URL needs CA certificates that the
+    /// system lacks.
     pub(crate) async fn check(&self, urls: &[Url]) -> Result<(), String> {
         for url in urls {
             self.client(url, UrlProvenance::Operator).await.map_err(|reason| format!("{}: {reason}", name_of(url)))?;

@@ -1,4 +1,4 @@
-//! The multiaddresses of HTTP servers.
+//! Handles the multiaddresses that denote HTTP servers.
 
 use std::net::IpAddr;
 

@@ -45,9 +45,9 @@ pub(crate) struct BlockDatabase {
     /// The total size of the blocks deleted since `reclaim` last checked for garbage (deleted data that is still on
     /// disk).
     deleted_bytes: AtomicU64,
-    /// The next check for garbage is due once this many bytes have been deleted.
+    /// The next check for garbage in the blob files is due once `deleted_bytes` reaches this value.
     look_after_bytes: AtomicU64,
-    /// Space is reclaimed only if there are at least this many bytes of garbage.
+    /// The minimum number of garbage bytes in the blob files for which a compaction is run to reclaim disk space.
     garbage_bytes_min: u64,
 }
 
@@ -215,7 +215,7 @@ impl BlockDatabase {
         rows.map(|row| row.map(|_| 1)).sum()
     }
 
-    /// Whether enough bytes were deleted that a check for garbage is due.
+    /// Whether enough bytes were deleted since the last check for garbage in the blob files that another check is due.
     pub(crate) fn may_have_garbage(&self) -> bool {
         self.look_after_bytes.load(Ordering::Relaxed) <= self.deleted_bytes.load(Ordering::Relaxed)
     }
@@ -243,7 +243,7 @@ impl BlockDatabase {
             return Ok(());
         }
         let mut options = CompactOptions::default();
-        // Writes continue during the compaction.
+        // Let RocksDB's automatic compactions run beside this manual one, so that writes continue.
         options.set_exclusive_manual_compaction(false);
         options.set_bottommost_level_compaction(BottommostLevelCompaction::Force);
         // Make this compaction rewrite all blob files. Ordinary compactions rewrite only the oldest ones, which is

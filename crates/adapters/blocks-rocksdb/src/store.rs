@@ -28,7 +28,7 @@ pub struct RocksStore {
     reclaimer: Mutex<Option<JoinHandle<()>>>,
 }
 
-// Each change leaves the state consistent, so the store may be used after a panic.
+// Every update leaves the store's internal state consistent, so the store may be used after a caught panic.
 impl UnwindSafe for RocksStore {}
 impl RefUnwindSafe for RocksStore {}
 
@@ -135,7 +135,7 @@ impl RocksStore {
             // Ignore a thread's panic: callers that were waiting for the thread get errors from its closed channels.
             let _ = thread.join();
         }
-        // The writer has exited, so RocksDB's background work can be cancelled.
+        // The writer thread has exited, so RocksDB's running compactions can be cancelled.
         if let Some(database) = &*self.database.read() {
             database.end_compactions();
         }
@@ -228,6 +228,6 @@ fn queue_bytes(write: &WriteOperation) -> u32 {
 const QUEUE_BYTES_MAX: u32 = 64 << 20;
 /// The approximate maximum size of one request to the writer thread. Larger calls are split into several requests.
 const CHUNK_BYTES_MAX: u32 = 4 << 20;
-/// Space is reclaimed only if deleted blocks take at least this many bytes.
+/// The minimum total size of deleted blocks, in bytes, for which a compaction is run to reclaim disk space.
 const GARBAGE_BYTES_MIN: u64 = 64 << 20;
 const WRITE_OVERHEAD_BYTES: u32 = 256;

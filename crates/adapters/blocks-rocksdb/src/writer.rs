@@ -46,7 +46,7 @@ pub(crate) fn run(database: &Weak<BlockDatabase>, received: &Receiver<WriterRequ
         }
         let mut outcomes = written.as_ref().map(|written| written.iter().copied()).map_err(Clone::clone);
         for (count, _permit, reply) in waiting {
-            // A caller that stopped waiting doesn't need the result.
+            // Ignore a failed send: it means that the caller has stopped waiting for the result.
             let _ = reply.send(match &mut outcomes {
                 Ok(outcomes) => Ok(outcomes.by_ref().take(count).collect()),
                 Err(error) => Err(error.clone()),

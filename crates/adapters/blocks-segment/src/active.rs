@@ -18,7 +18,7 @@ pub(crate) struct ActiveSegment {
     number: u64,
     mark: RecordMagic,
     file: Arc<dyn DiskFile>,
-    /// The offset of the next record.
+    /// The file offset at which the next record will be appended.
     tail: u64,
     /// The file offset at which the buffered bytes in `staged` will be written.
     staged_from: u64,
@@ -87,7 +87,7 @@ impl ActiveSegment {
         RecordPosition { segment: self.number, offset: self.tail }
     }
 
-    /// The end of the durable records.
+    /// The position up to which this segment's records are synced to disk.
     pub(crate) fn synced(&self) -> RecordPosition {
         RecordPosition { segment: self.number, offset: self.synced }
     }
@@ -115,7 +115,7 @@ impl ActiveSegment {
         self.staged_from + self.staged.len() as u64
     }
 
-    /// The space needed to seal the segment after one more record, and to start the next segment.
+    /// The disk space, in bytes, for this segment's footer after one more record, plus the header of the next segment.
     pub(crate) fn rolling_bytes(&self) -> u64 {
         (self.records() as u64 + 1) * FOOTER_LINE_BYTES_MAX + TRAILER_BYTES as u64 + RECORDS_FROM
     }
@@ -254,9 +254,9 @@ pub(crate) fn segment_of(name: &str) -> Option<u64> {
     (file_name(number) == name).then_some(number)
 }
 
-/// The disk space that a record takes.
+/// The disk space, in bytes, that a record with a body of `length` bytes takes.
 pub(crate) fn record_bytes_for(kind: RecordKind, length: u32) -> u64 {
-    // The record's entry in the footer counts too.
+    // Add the space for the record's entry in the segment's footer.
     kind.record_bytes(length) + aligned(FOOTER_LINE_BYTES_MAX)
 }
 

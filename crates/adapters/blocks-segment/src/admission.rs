@@ -164,13 +164,14 @@ impl Segments {
         self.file_bytes() + more.saturating_sub(self.active.reserved_bytes()) <= files_max
     }
 
-    /// Whether `needed` more bytes would fit within `files_max` only after compaction has removed the dead records.
+    /// Whether adding `needed` bytes would keep the segment files within `files_max` bytes only after compaction has
+    /// removed the dead (deleted or superseded) records.
     fn needs_compaction_for(&self, needed: u64, files_max: u64) -> bool {
         !self.fits(needed, files_max) && self.space.live_bytes() + needed <= files_max
     }
 }
 
-/// The bytes that a put must leave free.
+/// How many bytes a put must leave free, on the disk and within the store's size limit.
 #[derive(Clone, Copy, Debug)]
 struct ReservedBytes {
     of_disk: u64,

@@ -36,7 +36,7 @@ impl IndexBatch {
         Self { index: index.clone(), locations, dead_record_rows, tombstone_bytes: BTreeMap::new(), tracking: None }
     }
 
-    /// Creates a batch, and fetches the locations of `names` with one index lookup.
+    /// Creates a batch, and prefetches the locations of the blocks in `names` with one index lookup.
     pub(crate) fn locating(index: &BlockIndex, names: Vec<Multihash>) -> Result<Self, StoreFailure> {
         let found = index.get_many(&names).map_err(StoreFailure::of_index("read"))?;
         let locations = names.into_iter().zip(found).map(|(name, location)| (name, (location, location))).collect();
@@ -107,7 +107,8 @@ impl IndexBatch {
         Ok(())
     }
 
-    /// Sets the dead record tracking state of one segment.
+    /// Records in the batch whether the index lists all dead (deleted or superseded) records of `segment`, and if not,
+    /// why.
     pub(crate) fn set_tracking(&mut self, segment: u64, tracking: DeadRecordTracking) {
         self.tracking = Some((segment, tracking));
     }
@@ -173,7 +174,8 @@ impl IndexBatch {
         usages
     }
 
-    /// Sets the location of a block. The block's previous record, if any, becomes dead.
+    /// Sets the location of a block to `by`, or removes it if `by` is `None`. The block's previous record, if any,
+    /// becomes dead.
     pub(crate) fn supersede(&mut self, multihash: &Multihash, by: Option<BlockLocation>) -> Result<(), StoreFailure> {
         if let Some(dead) = core::mem::replace(self.location_mut(multihash)?, by) {
             self.add_dead(multihash, dead.segment)?;

@@ -326,13 +326,13 @@ impl Segments {
     }
 }
 
-/// The result for one record of a segment under compaction.
+/// The result of compacting one record of a segment.
 enum RecordCompactionOutcome {
     Copied {
         bytes: u64,
     },
     Meaningless,
-    /// The record is live, and the file system refuses the space for its copy.
+    /// The record is live, but the file system has no space for a copy of it.
     NoSpace,
     /// The block's bytes are wrong or can't be read.
     Unreadable(Multihash),

@@ -24,9 +24,9 @@ use crate::table::next_key;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct BlockLocation {
     pub(crate) segment: u64,
-    /// Where the record's header begins.
+    /// The offset of the record's header in the segment file.
     pub(crate) offset: u64,
-    /// How long the body is.
+    /// The length of the record's body (the block), in bytes.
     pub(crate) length: u32,
 }
 
@@ -51,7 +51,7 @@ pub(crate) struct IndexCheckpoint {
 pub(crate) struct SegmentUsage {
     /// Bytes of live records, to which the index points.
     pub(crate) live_bytes: u64,
-    /// Bytes of tombstones.
+    /// The total size in bytes of the segment's tombstones (deletion records).
     pub(crate) tombstone_bytes: u64,
     /// Bytes of the tombstones that are still needed, because a block's `DeadRecords` entry refers to them.
     pub(crate) needed_tombstone_bytes: u64,
@@ -67,7 +67,7 @@ pub(crate) enum DeadRecordTracking {
     /// The segment is being compacted. The records that compaction has already examined are no longer listed in the
     /// index's `DeadRecords` entries.
     Emptying = 1,
-    /// Part of the segment was damaged when the segment was indexed.
+    /// Part of the segment was damaged when the segment was indexed, so the records in that part are unknown.
     Gaps = 2,
     /// The segment was indexed with index version 1, which didn't track dead records.
     Unlisted = 3,
@@ -88,7 +88,7 @@ impl DeadRecordTracking {
 pub(crate) struct DeadRecords {
     /// The segments that contain dead records of the block. If this is empty, the index stores no entry.
     pub(crate) segments: SmallVec<u64, 2>,
-    /// The segment that got the block's latest tombstone. `None` if `segments` is empty.
+    /// The segment that contains the block's latest tombstone. `None` if `segments` is empty.
     pub(crate) tombstone: Option<u64>,
 }
 

@@ -23,7 +23,8 @@ pub struct SegmentReader {
     index: BlockIndex,
     files: SegmentFiles,
     damaged: Mutex<HashMap<Multihash, BlockLocation>>,
-    /// The ranges without readable records that recovery found, as a map from start position to end offset.
+    /// The byte ranges of segments in which recovery found no readable record, as a map from start position to end
+    /// offset.
     lost: OnceLock<BTreeMap<RecordPosition, u64>>,
     /// Maps each segment to the number of damaged blocks that reads have found in it. Used to limit the number of
     /// warnings.
@@ -33,7 +34,7 @@ pub struct SegmentReader {
 /// The location, checksum and first body bytes of a block's record.
 struct RecordStart {
     location: BlockLocation,
-    /// The checksum of the whole body.
+    /// The checksum of the record's entire body, not just of `first_bytes`.
     checksum: u32,
     first_bytes: Bytes,
 }
@@ -225,7 +226,7 @@ impl SegmentReader {
 
     /// Reads the block at `location` and verifies its hash. Returns `None` if it can't be read or doesn't match.
     fn read(&self, multihash: &Multihash, location: &BlockLocation) -> Result<Option<Block>, ReadError> {
-        // Verifying the hash is a stronger check than the record's checksum.
+        // Skip the record's checksum: verifying the block's hash is a stronger check.
         Ok(self.read_body(multihash, location)?.and_then(|bytes| Block::verify(*multihash, bytes).ok()))
     }
 

@@ -103,7 +103,8 @@ impl IndexRebuilder {
     }
 }
 
-/// The segments with records that the `rebuilt` index may lack.
+/// Compares the store `before` an index rebuild with the `rebuilt` one, and returns the segments whose records may be
+/// missing from the new index.
 fn incomplete_segments(before: &Segments, rebuilt: &Segments) -> BTreeSet<u64> {
     let in_use = before.space.usages().iter().filter(|(_, usage)| usage.live_bytes > 0).map(|(segment, _)| *segment);
     let ends = before.space.sealed().iter().map(|(segment, bytes)| (*segment, *bytes));

@@ -138,7 +138,7 @@ struct StoreRecovery {
     options: Options,
     checkpoint: IndexCheckpoint,
     space: SpaceAccounting,
-    /// Records with damaged bodies, live or dead.
+    /// The records with a damaged body that recovery has found, whether or not the index still points to them.
     damaged: Vec<(Multihash, BlockLocation)>,
     recovered: RecoveryReport,
     /// The segments whose missing index entries this recovery has added, each with the tracking state that it gets when

@@ -39,9 +39,9 @@ pub enum Write {
 /// Like `Write`, but the block's hash may have been verified elsewhere instead of by this process.
 #[derive(Clone, Debug)]
 pub(crate) enum VouchedWrite {
-    /// As [`Write::Put`].
+    /// Like [`Write::Put`], but for a block that another member may have hashed instead of this one.
     Put(VouchedBlock),
-    /// As [`Write::PutReserved`].
+    /// Like [`Write::PutReserved`], but for a block that another member may have hashed instead of this one.
     PutReserved(VouchedBlock),
     /// As [`Write::Delete`].
     Delete(Multihash),
@@ -76,7 +76,7 @@ pub enum Written {
     },
     /// The block would exceed the [size limit](crate::SegmentStore::size_limit_bytes) of the segment files.
     BeyondSizeLimit {
-        /// The size limit minus the size of the files.
+        /// The store's size limit minus the total size of the segment files, in bytes.
         free_bytes: u64,
         /// The part of the size limit, in bytes, that is reserved and not available to this put.
         reserve_bytes: u64,
@@ -116,7 +116,7 @@ pub struct Segments {
 /// Whether the process may open more files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FileHandleAvailability {
-    /// No attempt to open a file has failed lately.
+    /// The store may open more files: no recent attempt has failed because too many were open.
     Allowed,
     /// Opening a file just failed because too many are open. No further attempt is made until the next write.
     Refused,
@@ -304,7 +304,8 @@ impl Segments {
 
     /// Starts a new segment if the active one is too full for `bytes`, unless too many files are open.
     pub(crate) fn roll_if_outgrown(&mut self, bytes: u64) -> Result<(), StoreFailure> {
-        // Once opening a file has failed, the rest of the group commit doesn't try again.
+        // `Refused` means that the open file limit was just hit. The rest of this group commit then doesn't try to
+        // create a segment.
         if self.more_files != FileHandleAvailability::Refused && self.is_outgrown(bytes) { self.roll() } else { Ok(()) }
     }
 

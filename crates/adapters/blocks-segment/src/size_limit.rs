@@ -31,11 +31,13 @@ impl StoreSizeLimit {
         (self.0 - self.reserve_bytes()).saturating_sub(file_bytes).min(self.segment_bytes())
     }
 
-    /// Whether the files are close to the limit, but the live records alone wouldn't be, so that compaction would help.
+    /// Whether the segment files exceed 7/8 of the size limit but the live records alone don't, so that compaction
+    /// would help.
     pub(crate) fn is_pressing(self, live_bytes: u64, file_bytes: u64) -> bool {
         (live_bytes..file_bytes).contains(&(self.0 - 2 * self.reserve_bytes()))
     }
 }
 
-/// The smallest size limit. It results in segments of 64 KiB, the smallest that the options allow.
+/// The smallest allowed limit on the total size of the segment files. It results in segments of 64 KiB, the smallest
+/// that the options allow.
 const BYTES_MIN: u64 = 2 << 20;

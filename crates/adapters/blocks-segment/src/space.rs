@@ -17,9 +17,10 @@ pub(crate) struct SpaceAccounting {
     /// The length of the file of each segment in `sealed`.
     lengths: BTreeMap<u64, u64>,
     usages: BTreeMap<u64, SegmentUsage>,
-    /// Segments excluded from compaction because a part can't be read: the given block, or an unknown part if `None`.
+    /// Segments that are excluded from compaction because a part of them can't be read. The value is the unreadable
+    /// block, or `None` if it is unknown which part is affected.
     held: BTreeMap<u64, Option<Multihash>>,
-    /// Existing segments whose dead records are not completely tracked.
+    /// The existing segments for which the index doesn't list all dead (deleted or superseded) records.
     untracked: BTreeSet<u64>,
     /// The oldest [incompletely tracked](Self::lastingly_untracked) segment as of the last computation of `ranking`.
     /// The ranking assumes that compaction must keep all tombstones in later segments.
@@ -45,7 +46,8 @@ impl SpaceAccounting {
         self.usage(segment).unwrap_or_default().tracking
     }
 
-    /// Whether the index may lack records of `segment` or of a later one.
+    /// Whether the index may be missing live records of `segment`, or of a later segment, because they couldn't be
+    /// read.
     pub(crate) fn has_unread_from(&self, segment: u64) -> bool {
         self.untracked.range(segment..).any(|untracked| self.tracking(*untracked) == DeadRecordTracking::Unread)
     }
@@ -128,8 +130,8 @@ impl SpaceAccounting {
         }
     }
 
-    /// The segment with the largest share of dead bytes, if at least `least_percent`. `active` gives the number and
-    /// record bytes of the active segment, if that is a candidate too.
+    /// Returns the segment with the largest share of dead bytes, if that share is at least `least_percent`. To include
+    /// the active segment among the candidates, pass its number and the total size of its records as `active`.
     pub(crate) fn worth_emptying(&self, least_percent: u64, active: Option<(u64, u64)>) -> Option<u64> {
         let active = active.and_then(|(segment, bytes)| self.rank(segment, bytes));
         let (percent, Reverse(segment)) = self.ranking.last().copied().max(active)?;
@@ -171,8 +173,7 @@ impl SpaceAccounting {
         let tombstone_bytes = if keeps_all { usage.tombstone_bytes } else { usage.needed_tombstone_bytes };
         let dead_bytes = bytes.saturating_sub(usage.live_bytes + tombstone_bytes);
         let percent = match usage.tracking {
-            // An interrupted compaction has the highest priority, since no later tombstone can be dropped until it
-            // finishes.
+            // Finish an interrupted compaction first: until it is done, no tombstone in a later segment can be dropped.
             DeadRecordTracking::Emptying => u64::MAX,
             DeadRecordTracking::Complete
             | DeadRecordTracking::Gaps

@@ -16,7 +16,7 @@ impl StagedBytes {
         self.copied.len() + self.shared_bytes
     }
 
-    /// Appends the bytes that `encode` adds to a buffer.
+    /// Calls `encode` to append bytes directly to the write buffer.
     pub(crate) fn encode(&mut self, encode: impl FnOnce(&mut Vec<u8>)) {
         encode(&mut self.copied);
     }

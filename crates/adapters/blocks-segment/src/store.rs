@@ -47,7 +47,7 @@ pub struct SegmentStore {
     readers: Mutex<Vec<JoinHandle<()>>>,
 }
 
-// Each change leaves the state consistent, so the store may be used after a panic.
+// Every update leaves the store's internal state consistent, so the store may be used after a caught panic.
 impl UnwindSafe for SegmentStore {}
 impl RefUnwindSafe for SegmentStore {}
 
@@ -279,7 +279,8 @@ impl SegmentStore {
         for response in responses {
             match response.await.map_err(|_| WriteError::Closed).flatten() {
                 Ok(some) => written.extend(some),
-                // The loop waits for all results, so that none of the call's writes happens after the call returns.
+                // Remember the first error but keep waiting, so that none of this call's writes happens after it
+                // returns.
                 Err(error) => failure = failure.or(Some(error)),
             }
         }
@@ -533,5 +534,6 @@ const READ_THREADS_MAX: usize = 16;
 const READ_JOBS_MAX: usize = 64;
 /// The number of blocks that AVX2 hashes in parallel, and therefore the preferred size of a read job.
 const READ_BATCH: usize = 8;
-/// The most blocks in one job. Calls for many blocks use larger jobs, in which adjacent small blocks share a read.
+/// The maximum number of blocks in one job for a reader thread. A request for many blocks is split into jobs larger
+/// than `READ_BATCH`, so that adjacent small blocks can share a system call.
 const READ_BATCH_MAX: usize = 64;

@@ -35,7 +35,7 @@ pub(crate) enum WriterRequest {
         segment: u64,
         reply: ReplySender,
     },
-    /// Rebuilds the index if it is damaged.
+    /// A request to rebuild the block index if it is damaged.
     Rebuild {
         reply: ReplySender,
     },

@@ -1,4 +1,4 @@
-//! Whether a store may change its directory.
+//! Whether a store is opened read-only or read-write.
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AccessMode {

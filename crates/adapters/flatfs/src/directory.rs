@@ -41,7 +41,7 @@ pub(crate) struct BlockFileContent {
     pub(crate) is_suspect: bool,
 }
 
-/// When a written file is synced.
+/// The point at which a newly written file is synced to disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SyncMode {
     AtFlush,
@@ -59,7 +59,8 @@ impl FlatfsDirectory {
         let root = RootDirectory::lock(&path, access).map_err(not_locked)?;
         let repo_locks = lock_repositories(&path, access)?;
         let sharding = read_sharding(&path, access)?;
-        // The lock file is created only now, because a directory that isn't a store must stay unchanged.
+        // Create the lock file only after `SHARDING` was checked, because a directory that isn't a store must stay
+        // unchanged.
         let lock_file = lock_other_machines_out(&path, access).map_err(not_locked)?;
         if access == AccessMode::ReadWrite {
             found(fs::remove_dir_all(path.join(TEMPORARY)))?;
@@ -175,7 +176,8 @@ fn fill(mut file: File, bytes: &[u8], durability: SyncMode) -> io::Result<()> {
     }
 }
 
-/// Takes a lock that also works on NFS, unless [`RootDirectory`] has locked a file itself.
+/// Locks the store's lock file, which also excludes other machines on NFS. Returns `None` on Windows, where
+/// [`RootDirectory`] has locked that file already.
 fn lock_other_machines_out(path: &Path, access: AccessMode) -> Result<Option<LockFile>, TryLockError> {
     match (RootDirectory::LOCK_FILE, access) {
         (Some(_), _) => Ok(None),

@@ -15,7 +15,7 @@ pub(crate) struct DirectoryFlusher {
     /// Whether a flush has failed. The kernel reports a failed write only once, so this mutex serializes flushes, and
     /// all flushes after a failure fail too.
     has_failed: Mutex<bool>,
-    /// `None` where `syncfs` is used, which needs no record of the changed files.
+    /// The files that changed since the last flush. `None` if flushes use `syncfs`, which needs no such list.
     changes: Option<UnflushedChanges>,
 }
 
@@ -59,7 +59,7 @@ impl DirectoryFlusher {
         result
     }
 
-    /// Records a file that the next flush must cover.
+    /// Records a block's file as changed, so that the next flush syncs it.
     pub(crate) fn note(&self, paths: &BlockPaths) {
         if let Some(changes) = &self.changes {
             changes.note(paths);

@@ -4,7 +4,8 @@ use std::io::{self, ErrorKind};
 
 use blockraft_platform::VolumeSpace;
 
-/// The space that a batch of puts may still use, based on one measurement of the volume.
+/// The bytes and inodes that the remaining puts of a batch may use, based on one measurement of the volume's free
+/// space.
 #[derive(Debug)]
 pub(crate) struct SpaceBudget {
     reserve: u64,

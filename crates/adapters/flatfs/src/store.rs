@@ -199,7 +199,8 @@ impl CidStore for Flatfs {
         {
             let store = self.clone();
             let cid = *cid;
-            // The closure holds the permit, because the read continues if this future is dropped.
+            // Move the permit into the closure: the blocking read continues if this future is dropped, and must count
+            // against the limit on concurrent reads until it ends.
             let read = move || {
                 let _permit = permit;
                 store.read(&cid)

@@ -97,7 +97,7 @@ impl LogAppender {
     }
 }
 
-/// The parameters that tests can override.
+/// The segment size, copy size and checksum salt that the log uses for writing. Tests can override them.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AppenderOptions {
     /// The maximum size in bytes at which a segment is closed and a new one is started.
@@ -133,7 +133,7 @@ struct TailSegment {
     segment: Arc<Segment>,
     /// The file offset of the end of the last frame.
     end: u64,
-    /// The length of the file, which has zeros after `end`.
+    /// The length of the segment file in bytes. The part after `end` is filled with zeros.
     length: u64,
 }
 

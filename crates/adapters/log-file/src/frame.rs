@@ -47,7 +47,7 @@ impl<'a> Frame<'a> {
         Self { table, front, heads, bodies }
     }
 
-    /// The offset of the first entry in the frame.
+    /// The offset of the frame's first entry, in bytes from the start of the frame.
     pub(crate) const fn entries_offset(&self) -> u64 {
         self.front.len() as u64
     }

@@ -49,7 +49,7 @@ pub(crate) fn entries_before(index: &LogFileIndex, oldest: u64, bytes_max: u64) 
     ranges.filter_map(|range| Some((range.first()?.0, range.first()?.1, range.last()?.1))).collect()
 }
 
-/// The first segment that still holds an entry, or `limit` if that is earlier.
+/// Returns the first segment that contains a live log entry, or the segment number `limit` if that is lower.
 pub(crate) fn first_in_use(index: &LogFileIndex, limit: u64) -> u64 {
     index.segments.range(..limit).find(|(_, usage)| usage.live_bytes != 0).map_or(limit, |(first, _)| *first)
 }

@@ -18,7 +18,7 @@ use crate::segment::{Segment, SegmentName};
 /// The state recovered from the segments.
 pub(crate) struct ReplayedLog {
     pub(crate) index: LogFileIndex,
-    /// The number of the last intact frame.
+    /// The sequence number of the log's last intact frame.
     pub(crate) frames: u64,
     /// Segments that the log no longer needs, but that a crash kept from being deleted.
     pub(crate) obsolete: Vec<Arc<Segment>>,

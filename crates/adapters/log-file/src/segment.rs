@@ -35,7 +35,7 @@ impl Segment {
 /// The fields of a segment's file name. The file itself has no header that could be torn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct SegmentName {
-    /// The number of the first frame, which also identifies the segment.
+    /// The sequence number of the segment's first frame, which also identifies the segment.
     pub(crate) first: u64,
     pub(crate) salt: ChecksumSalt,
 }

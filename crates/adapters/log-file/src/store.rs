@@ -107,7 +107,8 @@ impl FileLog {
         self.write(vec![GroupLogUpdate { group, state, entries: Vec::new() }])?;
         let dropped_bytes = live_bytes - self.reader.index.read().live_bytes();
         let Some(wanted) = next_oldest(&self.reader.index.read()) else { return Ok(()) };
-        // The amount to copy is proportional to the new garbage, so that copying keeps up with large compactions.
+        // Copy live entries out of the oldest segments, so that those can be deleted. The amount is proportional to the
+        // bytes just dropped, so that copying keeps up with large compactions.
         let ranges = entries_before(&self.reader.index.read(), wanted, self.copy_bytes.max(dropped_bytes / 4));
         'ranges: for (group, mut first, last) in ranges {
             while first <= last {

@@ -34,7 +34,8 @@ pub(crate) fn decode_head(index: LogIndex, row: &[u8]) -> Option<(EntryMetadata,
     unseal::<EntryMetadata>(row).filter(|(head, _)| head.position.index == index)
 }
 
-/// Verifies the length and the digest of the body.
+/// Builds the log entry from `head` and `body`; `None` if the body doesn't have the length and digest recorded in
+/// `head`.
 pub(crate) fn verify_body(head: EntryMetadata, body: Vec<u8>) -> Option<Entry> {
     Some(Entry { head, body: body.into() }).filter(Entry::body_matches_head)
 }

@@ -85,7 +85,8 @@ impl RedbLog {
         Ok(Self { engine, layout: fill_pages, groups, transactions, watermark, totals: WriteTotals::default() })
     }
 
-    /// Stores the new `states` together with a `change` of their entries. An error poisons the store.
+    /// Stores the groups' new `states` in one transaction with the changes that `change` makes to their log entries. An
+    /// error poisons the store.
     fn write(
         &mut self,
         states: Vec<(GroupId, LogState)>,

@@ -10,7 +10,7 @@ use crate::record::{GroupRecord, decode_entry};
 /// Reads a group's log from a damaged database. A corrupt value is treated as missing; any other failure is an error.
 #[derive(Clone, Copy)]
 pub(crate) struct DamagedLog<'a> {
-    /// `None` if the damage keeps the database from opening.
+    /// The damaged log's database; `None` if it is too damaged to open.
     pub(crate) db: Option<&'a DB>,
     pub(crate) group: GroupId,
 }

@@ -67,7 +67,7 @@ fn options(config: RocksLogConfig, open_files_max: usize) -> Result<Options, Err
     tables.set_block_cache(&Cache::new_lru_cache(CACHE_BYTES));
     options.set_block_based_table_factory(&tables);
     options.set_compression_type(DBCompressionType::None);
-    // -1 means no limit.
+    // A limit too large for an `i32` becomes -1, which RocksDB treats as unlimited.
     options.set_max_open_files(i32::try_from(open_files_max).unwrap_or(-1));
     options.set_log_level(LogLevel::Warn);
     options.set_keep_log_file_num(2);
@@ -103,7 +103,7 @@ mod tests {
 
     #[test]
     fn zeros_from_the_earlier_use_of_a_recycled_file_cost_no_later_writes() {
-        // The second set of options is the one that release 0.1.0 wrote with.
+        // Write the log once with the current RocksDB options, and once with those of release 0.1.0.
         for writer in ["", "track_and_verify_wals=true;recycle_log_file_num=4"] {
             let dir = tempfile::tempdir().unwrap();
             let config = RocksLogConfig { memtable_bytes: 1 << 20 };

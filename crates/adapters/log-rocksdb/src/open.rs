@@ -78,7 +78,7 @@ pub enum OpenError {
         /// The directory.
         path: PathBuf,
     },
-    /// A later version of the program wrote the log.
+    /// A later release wrote the log, in a newer format.
     #[error("the log in {path} has format {found}, this program knows formats up to {known}")]
     Newer {
         /// The directory.
@@ -99,9 +99,9 @@ pub enum OpenError {
     LostTail {
         /// The group.
         group: GroupId,
-        /// The lost end of the log.
+        /// Describes the acknowledged entries that are missing from the end of the log.
         lost: LostLogTail,
-        /// The last position of the remaining log.
+        /// The position of the last entry that remains in the log.
         left: Position,
         /// The caller's reason for refusing to continue without the lost entries.
         source: Cause,
@@ -121,7 +121,7 @@ pub enum OpenError {
         group: GroupId,
         /// The acknowledged term and vote, according to the watermark file.
         acknowledged: HardState,
-        /// Term and vote in the log.
+        /// The term and vote that were found in the log's database.
         found: HardState,
     },
     /// A group has a watermark file, but is missing from the database.

@@ -35,7 +35,7 @@ pub struct RocksLog {
     pub(crate) shared: SharedDatabase,
 }
 
-/// RocksDB couldn't flush or compact.
+/// The error for a failed background flush or compaction in RocksDB.
 #[derive(Debug, Error)]
 #[error("RocksDB reported {failures} background errors")]
 struct BackgroundFailure {

@@ -28,7 +28,7 @@ pub(crate) struct WatermarkRecord {
     pub(crate) hard_state: HardState,
     /// All entries up to this position were durable. It may lag behind the real end of the log.
     pub(crate) position: Position,
-    /// The lost end of the log, if any.
+    /// Describes the acknowledged entries that are missing from the end of the log, if any.
     pub(crate) lost_tail: Option<LostLogTail>,
 }
 
@@ -56,9 +56,9 @@ pub(crate) struct Watermark {
 /// The content of a watermark file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum WatermarkContents {
-    /// The current valid record.
+    /// The newest valid record in the file's two slots.
     Mark(WatermarkRecord),
-    /// Written by a later version of the program.
+    /// The file has this newer format version, so a later release wrote it.
     Newer(u32),
     /// Neither of the file's two slots holds a valid record.
     Damaged,
@@ -123,7 +123,7 @@ impl Watermark {
         Ok(watermark)
     }
 
-    /// Opens an existing watermark, and leaves `mark` in both slots, synced.
+    /// Opens an existing watermark file. On return, both of its slots contain the record `mark` and are synced.
     pub(crate) fn open(directory: &Path, group: GroupId, mark: WatermarkRecord) -> io::Result<Self> {
         let file = OpenOptions::new().read(true).write(true).open(path(directory, group))?;
         // Make the disk match the page cache first: a slot may exist only in the cache, because it was never synced or
@@ -282,7 +282,8 @@ fn parse(group: GroupId, bytes: &[u8]) -> Result<WatermarkSlotContent, RecordDam
 
 const NAME: &str = "watermark-";
 const MAGIC: &[u8; 8] = b"brlogmrk";
-/// The latest version, used for records of a log that has lost its end.
+/// The latest version of the watermark format. It is written only for records with a `lost_tail` (acknowledged entries
+/// missing from the log).
 const VERSION: u32 = 2;
 const VERSION_WITHOUT_LOSS: u32 = 1;
 const WRONG: RecordDamage = RecordDamage("not a watermark of this group");

@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 pub(crate) struct RefreshingCredentials<R> {
     last: Mutex<(Instant, Arc<AwsCredential>)>,
-    /// Reads the current keys. If it returns `None`, the previous keys stay in use.
+    /// A function that reads the current S3 access keys. If it returns `None`, the previous keys stay in use.
     read: R,
 }
 

@@ -36,7 +36,7 @@ pub(crate) async fn send(
     while_moving(exchange, moved_at, pause_max).await
 }
 
-/// Splits the body into chunks, and records the time whenever the connection takes one.
+/// Splits an upload's body into chunks, and sends the current time to `moved` whenever the connection consumes a chunk.
 pub(crate) fn pieces(bytes: Bytes, moved: watch::Sender<Instant>) -> impl Stream<Item = Bytes> {
     stream::iter((0..bytes.len()).step_by(PIECE_BYTES)).map(move |start| {
         moved.send_replace(Instant::now());

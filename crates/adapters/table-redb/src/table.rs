@@ -24,7 +24,7 @@ use crate::usage::SpaceUsage;
 pub struct RedbTable {
     /// A view of the latest commit, which all new views share. Declared first so that it is dropped before `database`.
     latest: RwLock<RedbView>,
-    /// Held during a commit, so that `latest` changes in the order of commits.
+    /// The flush state. Its lock is held during each commit, so that `latest` is updated in commit order.
     state: Mutex<FlushState>,
     usage: Mutex<SpaceUsage>,
     database: Database,

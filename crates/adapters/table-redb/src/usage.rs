@@ -36,7 +36,8 @@ impl SpaceUsage {
             Self { tree_bytes_max: Some(tree_bytes), is_exact: true, next_count: Some(began + 10 * began.elapsed()) };
     }
 
-    /// The reusable bytes of a file that takes `allocated` bytes on its volume.
+    /// Estimates how many bytes of the table's file are free for new data, given that the file takes `allocated` bytes
+    /// on its volume.
     pub(crate) fn reusable_bytes(&self, allocated: u64) -> u64 {
         // Allow for the space used by the page checksums and by redb's internal tables.
         let overhead = allocated / 256 + (1 << 20);

@@ -41,12 +41,13 @@ impl BloomFilter {
         size_of_val(&*self.words)
     }
 
-    /// Whether the filter holds one key per byte of its size. Until then, it rules out more than 95 % of absent keys.
+    /// Whether the filter has reached its capacity of one key per byte. Below that, it rules out more than 95 % of
+    /// absent keys.
     pub(crate) fn is_full(&self) -> bool {
         self.bytes() <= self.keys.load(Ordering::Relaxed)
     }
 
-    /// Whether at least a quarter of the filter is free.
+    /// Whether at least a quarter of the filter's capacity (one key per byte) is unused.
     pub(crate) fn has_headroom(&self) -> bool {
         self.keys.load(Ordering::Relaxed) <= self.bytes() / 4 * 3
     }

@@ -35,9 +35,9 @@ struct BufferRecord {
     value_from: u32,
     value_end: u32,
     is_removal: bool,
-    /// Whether a later record has the same key.
+    /// Whether a later record in this buffer has the same key, and so supersedes this one.
     is_replaced: bool,
-    /// The previous record of the same key.
+    /// The index of the previous record with the same key in this buffer, if any.
     earlier: Option<u32>,
 }
 
@@ -46,12 +46,12 @@ struct BufferRecord {
 struct SortedKeys {
     keys: BTreeSet<Box<[u8]>>,
     records: usize,
-    /// The number of scans that ran without the sorted keys.
+    /// The number of range scans so far that searched all records instead of using the sorted set `keys`.
     unordered_scans: usize,
 }
 
 impl WriteBuffer {
-    /// An empty buffer with capacity for somewhat more changes than `self` has.
+    /// Returns an empty buffer to replace this one, preallocated for a quarter more data than this one contains.
     pub(crate) fn successor(&self) -> Self {
         Self {
             bytes: Vec::with_capacity(self.bytes.len() / 4 * 5),

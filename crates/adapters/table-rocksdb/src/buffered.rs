@@ -24,7 +24,7 @@ use crate::worker::WriterThread;
 /// the underlying table.
 pub struct BufferedTable<T: Table = RocksTable> {
     shared: Arc<SharedBufferedTable<T>>,
-    /// Locked for every write.
+    /// The state of the background writer. Every write holds this lock, so writes are serialized.
     writing: Mutex<WriterState>,
     bytes_max: usize,
 }
@@ -36,7 +36,7 @@ struct WriterState {
     has_failed: bool,
 }
 
-/// Writes borrowed changes as one batch.
+/// A function that writes changes to a table of type `T` as one batch, and takes their keys and values by reference.
 type WriteBorrowed<T> = fn(&T, &[(&[u8], BufferedValue<'_>)]) -> Result<(), WriteError>;
 
 struct SharedBufferedTable<T> {
@@ -52,7 +52,7 @@ struct WriteBufferPair {
     full: Option<Arc<RwLock<WriteBuffer>>>,
 }
 
-// Safe to use after a panic of the table, which leaves the buffers as they were.
+// A panic in the wrapped table leaves the write buffers unchanged, so they may be used after a caught panic.
 impl<T: Table + RefUnwindSafe> UnwindSafe for BufferedTable<T> {}
 impl<T: Table + RefUnwindSafe> RefUnwindSafe for BufferedTable<T> {}
 
@@ -137,7 +137,7 @@ impl<T: Table> BufferedTable<T> {
 }
 
 impl<T: Table> SharedBufferedTable<T> {
-    /// Moves the changes of the full buffer, if any, to the table.
+    /// Writes the buffer that has filled up, if there is one, to the wrapped table, and then discards that buffer.
     fn pass_on(&self) -> Result<(), WriteError> {
         let Some(full) = self.buffers.read().full.clone() else { return Ok(()) };
         // Holding the read lock during this write blocks nobody: a full buffer is never modified.

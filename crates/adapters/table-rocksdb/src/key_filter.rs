@@ -25,7 +25,8 @@ pub(crate) struct KeyFilter {
 }
 
 enum KeyFilterState {
-    /// A scan begins once this many more keys have been written.
+    /// No scan is running. The scan that builds a new filter starts after this many more keys have been written to the
+    /// table.
     Waiting(usize),
     /// A new filter is being built. It contains the keys before `next`, and all keys written since the scan began.
     Scanning { bloom: Arc<BloomFilter>, next: Vec<u8> },
@@ -35,7 +36,7 @@ enum KeyFilterState {
 
 /// The result of one step of the scan that adds a table's existing keys to a filter.
 pub(crate) enum ScanOutcome {
-    /// The scan stopped before this key.
+    /// The scan isn't finished; this is the next key to read.
     Until(Vec<u8>),
     All,
     /// The scan hit damage, or a long run of removed keys.
@@ -126,8 +127,8 @@ const BYTES_PER_FIRST_KEY: usize = 1_024;
 /// How many existing keys are added to a new filter for each key that is written.
 const SCANNED_PER_KEY: usize = 4;
 
-/// After a scan has found too many keys, the next scan waits until this many keys per byte of the filter have been
-/// written.
+/// If a scan finds too many keys even for the largest filter, it is retried only after this many keys per byte of that
+/// filter have been written to the table.
 const RETRY_KEYS_PER_BYTE: usize = 8;
 
 #[cfg(test)]

@@ -13,11 +13,11 @@ pub struct Options {
     /// The maximum number of open files; RocksDB uses at least 20. If the database has more files (of 64 MiB each),
     /// reads reopen files repeatedly.
     pub open_files_max: u32,
-    /// The handling of background errors.
+    /// What happens after a background flush or compaction fails in RocksDB.
     pub background_errors: BackgroundErrorPolicy,
 }
 
-/// The consequence of a failed memtable write or a failed compaction.
+/// What happens after RocksDB fails to write out a memtable or to compact.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BackgroundErrorPolicy {
     /// No write succeeds until the table is reopened, as after a failed sync.
@@ -25,7 +25,7 @@ pub enum BackgroundErrorPolicy {
     /// A full disk is an exception: RocksDB may resume by itself once there is free space. To make that error final
     /// too, stop using the table after its first failed write.
     Final,
-    /// RocksDB also resumes after other I/O errors that it considers retryable.
+    /// RocksDB resumes writing by itself after any I/O error that it considers retryable, not only after a full disk.
     Resumed,
 }
 
@@ -42,7 +42,8 @@ impl Default for Options {
 }
 
 impl Options {
-    /// The size for a [`BufferedTable`](crate::BufferedTable) in front of the table: an eighth of a memtable.
+    /// The write buffer size, in bytes, for a [`BufferedTable`](crate::BufferedTable) in front of the table: an eighth
+    /// of a memtable.
     #[must_use]
     pub const fn buffer_bytes(&self) -> usize {
         self.memtable_bytes / 8
@@ -96,7 +97,7 @@ impl Options {
     }
 }
 
-/// The options for every write.
+/// Returns the RocksDB options for every write to the table, which disable the write-ahead log.
 pub(crate) fn without_wal() -> WriteOptions {
     let mut options = WriteOptions::default();
     options.disable_wal(true);

@@ -25,7 +25,7 @@ pub struct RocksTable {
     database: Arc<DB>,
     /// The byte in front of every key of this table.
     prefix: Option<u8>,
-    /// The options for reads without a view. Kept, since new options need an allocation.
+    /// RocksDB's options for reading the latest data, without a snapshot. Cached, because creating options allocates.
     latest: Arc<ReadOptions>,
     filter: Option<Arc<KeyFilter>>,
     _data: Option<Arc<DataPathGuard>>,
@@ -161,7 +161,7 @@ impl Table for RocksTable {
         Box::new(RocksView { table: self, options, snapshot, bloom })
     }
 
-    /// Reads without a view, because creating a view costs more than the look-up.
+    /// Reads the latest value of `key` directly, because creating a view (a snapshot) would cost more than the lookup.
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ReadError> {
         if self.filter.as_ref().is_some_and(|filter| filter.excludes(key)) {
             return Ok(None);

@@ -37,12 +37,12 @@ impl WriterThread {
         let _ = self.requests.send(());
     }
 
-    /// Waits for the current run, if any, and returns its error.
+    /// Waits until the job has finished, if it is running, and returns its result.
     pub(crate) fn wait(&mut self) -> Result<(), WriteError> {
         if core::mem::take(&mut self.is_running) { self.results.recv().unwrap_or_else(|_| panicked()) } else { Ok(()) }
     }
 
-    /// Returns the error of the current run, if that run has ended.
+    /// Returns the job's error if the job has failed since it was last started. Doesn't wait for a running job.
     pub(crate) fn check(&mut self) -> Result<(), WriteError> {
         let result = match self.results.try_recv() {
             Ok(result) => result,

@@ -28,7 +28,7 @@ use crate::socket::{self, PortReleaseSignal, SharedSocket};
 pub struct ResetKey([u8; 64]);
 
 impl ResetKey {
-    /// Makes a key of 64 bytes, which the caller drew from the operating system's random source.
+    /// Creates the key from 64 bytes, which must come from the operating system's random source.
     #[must_use]
     pub const fn from_bytes(bytes: [u8; 64]) -> Self {
         Self(bytes)
@@ -114,7 +114,7 @@ pub(crate) fn client_config(
     Ok(config)
 }
 
-/// Sets the limits of an accepted connection once its purpose is known.
+/// Sets the flow control window and the stream limits of an accepted connection, once its purpose is known.
 pub(crate) fn widen(connection: &quinn::Connection, purpose: ConnectionPurpose) {
     connection.set_receive_window(window(purpose));
     connection.set_max_concurrent_bi_streams(bidirectional_streams(purpose));

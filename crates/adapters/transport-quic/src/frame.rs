@@ -1,4 +1,5 @@
-//! Length-prefixed bytes on streams; memory is allocated only for bytes that have arrived or were admitted.
+//! Length-prefixed messages on QUIC streams. Memory is allocated only for bytes that have arrived, or that fit the
+//! receiver's memory budget.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Waker};
@@ -24,7 +25,7 @@ pub(crate) enum StreamError {
     /// The stream or its connection ended early.
     #[error("the stream ended early")]
     Ended,
-    /// A length is over its limit, or the lengths can't be decoded.
+    /// The announced header or body length exceeds its limit, or the length prefix can't be decoded.
     #[error("the stream's length fields are malformed or over their limits")]
     Malformed,
     /// The sender reset the stream, with a code.

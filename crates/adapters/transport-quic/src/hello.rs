@@ -24,7 +24,8 @@ pub struct Hello {
     pub boot: BootNonce,
     /// The lane of the connection.
     pub lane: ConnectionLane,
-    /// A random number, the same for both connections of a dial, by which the accepting end pairs them.
+    /// A random id of the connection attempt. The control and bulk connections send the same id, so that the accepting
+    /// node can pair them.
     pub dial: u64,
     /// The oldest version of the application protocol (the messages sent over this transport) that the sender supports.
     pub wire_version_min: u16,

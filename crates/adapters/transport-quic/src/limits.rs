@@ -13,7 +13,8 @@ pub struct QuicLimits {
     ///
     /// Later transfers wait for `bulk_timeout` and are then refused.
     pub bulk_unread_bytes_max: u32,
-    /// How long a transfer waits for capacity at the receiver; 1 s by default.
+    /// How long an incoming bulk transfer waits for space in the receiver's memory budget before it is rejected; 1 s by
+    /// default.
     pub bulk_timeout: Duration,
     /// How long a transfer may make no progress before it is stopped; 30 s by default.
     pub bulk_transfer_time_max: Duration,
@@ -93,15 +94,15 @@ pub const STREAMS_MAX: u32 = 64;
 /// still applies.
 pub const STREAM_WINDOW_BYTES: u32 = 2 << 20;
 
-/// The flow control window of a control connection in bytes: two of the largest frames.
+/// The flow control window of a control connection in bytes, enough for two frames of the maximum size.
 ///
 /// The connection's only stream may use all of it. On a high-latency link, this is the amount replicated per round
 /// trip.
 pub const CONTROL_WINDOW_BYTES: u32 = 9 << 20;
 
-/// The flow control window of a bulk connection in bytes: twice the bytes in flight from a peer with default limits.
+/// The flow control window of a bulk connection in bytes: twice what a peer with default limits has in flight.
 ///
-/// So transfers that wait for capacity can't starve admitted transfers.
+/// This keeps transfers that wait for the receiver's memory budget from starving the transfers that are being read.
 pub const BULK_WINDOW_BYTES: u32 = 16 << 20;
 
 /// The flow control window of a response in bytes. A node can send a block of 2 MiB at once, whatever the latency.

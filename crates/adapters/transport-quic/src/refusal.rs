@@ -39,9 +39,9 @@ pub enum ConnectionCloseReason {
     Replaced,
     /// The node is stopping, or has abandoned a dial. This is not an error.
     Closing,
-    /// More connections than the limits allow.
+    /// Accepting the connection would exceed a limit on the number of connections.
     TooMany,
-    /// Bytes on a stream that violate every version of the protocol.
+    /// The other end sent something that no version of the protocol allows.
     ProtocolViolation,
     /// Another process is already running as the same node.
     Superseded,
@@ -89,13 +89,13 @@ impl ConnectionCloseReason {
         self.row().1
     }
 
-    /// The reason in words.
+    /// Returns the close reason as a short text, such as "wrong role".
     #[must_use]
     pub fn name(self) -> &'static str {
         self.row().2
     }
 
-    /// The reason for a number from the wire, if known to this version.
+    /// Converts a QUIC close code to its reason; `None` if this release doesn't know the code.
     #[must_use]
     pub fn from_code(code: u64) -> Option<Self> {
         Self::TABLE.iter().find(|row| u64::from(row.1) == code).map(|row| row.0)

@@ -128,7 +128,8 @@ fn set_largest(mut bytes: usize, set: impl Fn(usize) -> io::Result<()>) -> io::R
     }
 }
 
-/// The usable size of a buffer: Linux doubles the requested size for bookkeeping, and reports the double.
+/// Converts the socket buffer size that the kernel reports, `said`, to the usable size. Linux reports twice the
+/// requested size, to allow for its bookkeeping.
 const fn payload_bytes(said: usize) -> usize {
     if cfg!(target_os = "linux") { said / 2 } else { said }
 }

@@ -44,7 +44,7 @@ pub enum SubjectError {
     /// The certificate can't be parsed.
     #[error("the certificate is malformed")]
     Malformed,
-    /// The certificate doesn't have exactly one name, or has names of another kind.
+    /// The certificate doesn't have exactly one name, or has a name that isn't a URI.
     #[error("the certificate doesn't have exactly one URI name")]
     NotOneName,
     /// The name isn't in the form of a [`Subject`].
@@ -75,7 +75,7 @@ impl Subject {
         }
     }
 
-    /// The cluster that issued the name.
+    /// The cluster to which the node or client belongs.
     #[must_use]
     pub const fn cluster(&self) -> ClusterId {
         match self {

@@ -77,7 +77,7 @@ pub enum BindError {
     /// The credentials are another node's, or unreadable.
     #[error("can't use the credentials of node {node}")]
     Credentials {
-        /// The node.
+        /// The id of the node that the credentials were meant for.
         node: NodeId,
         /// The reason.
         source: CredentialsError,
@@ -190,9 +190,10 @@ impl QuicTransport {
         Ok(())
     }
 
-    /// Refuses the holders of these keys from now on, nodes and clients alike, and ends their live connections.
+    /// Refuses the holders of these keys from now on, nodes and clients alike, and closes their open connections.
     ///
-    /// The list replaces the previous list. Refused ends are told [`ConnectionCloseReason::LostKey`].
+    /// `keys` replaces the previous set of revoked keys. Refused nodes and clients receive
+    /// [`ConnectionCloseReason::LostKey`].
     pub fn refuse_keys(&self, keys: BTreeSet<KeyFingerprint>) {
         self.shared.identity.revoked_keys.replace(keys);
     }
@@ -217,7 +218,7 @@ impl QuicTransport {
         }
     }
 
-    /// Replaces the socket.
+    /// Rebinds the QUIC endpoint to `socket`, for tests.
     #[cfg(test)]
     pub(crate) fn go_on_with(&self, socket: Arc<dyn quinn::AsyncUdpSocket>) {
         self.shared.endpoint().expect("the transport is open").rebind_abstract(socket).expect("it has an address");
@@ -359,7 +360,7 @@ struct SharedTransportState {
     identity: LocalIdentity,
     /// The QUIC endpoint; `None` once the transport is closed.
     endpoint: Mutex<Option<quinn::Endpoint>>,
-    /// The runtime of the endpoint's task.
+    /// The tokio runtime on which the QUIC endpoint's task runs.
     runtime: Handle,
     released: PortReleaseSignal,
     local: SocketAddr,
@@ -619,5 +620,6 @@ fn path(route: &PeerLinkHandle) -> NetworkPathStatus {
     NetworkPathStatus { round_trip: route.control.rtt(), mtu_bytes: mtu }
 }
 
-/// How long a close waits for the peers to receive it, and then for the port to be free.
+/// The timeout for each of the two waits in closing the transport: for the peers to be notified, and for the UDP port
+/// to be released.
 const CLOSE_TIME_MAX: core::time::Duration = core::time::Duration::from_secs(1);

@@ -1,11 +1,11 @@
-//! The origin of a node's certificate, and what it means for a failed handshake.
+//! Where a cluster's certificates come from (a CA or a shared secret), and the causes of failed TLS handshakes.
 
 use quinn::{ConnectionError, TransportErrorCode};
 
 /// Where the certificates of a cluster come from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TrustSource {
-    /// An authority has issued them to nodes and clients.
+    /// A certificate authority (CA) has issued the certificates of the nodes and clients.
     Issued,
     /// Each node derives the authority from a shared secret. There are no clients, and the application sees only a
     /// `dyn Transport`.

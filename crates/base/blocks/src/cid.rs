@@ -35,7 +35,7 @@ pub enum CidVersion {
 /// What a [`Cid`] refers to: a stored block or inline bytes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum CidTarget {
-    /// A block, to be looked up in a store.
+    /// The multihash of a block, which must be looked up in a store.
     Stored(Multihash),
     /// The content of an identity CID, at most [`INLINE_BYTES_MAX`] bytes. It is served directly from the CID, and
     /// stored as a block only when pinned.
@@ -172,13 +172,13 @@ impl Cid {
         self.version
     }
 
-    /// The format of the bytes.
+    /// The codec, which gives the format of the block's bytes.
     #[must_use]
     pub const fn codec(&self) -> Codec {
         self.codec
     }
 
-    /// The block or the inline bytes.
+    /// What the CID refers to: a stored block, or bytes inlined in the CID.
     #[must_use]
     pub const fn target(&self) -> &CidTarget {
         &self.target

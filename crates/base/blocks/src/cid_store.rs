@@ -76,7 +76,7 @@ pub trait CidStore: Send + Sync + 'static {
         async { None }
     }
 
-    /// The label of the last [`set_owner`](Self::set_owner); `None` if the store has none.
+    /// Returns the ownership label that [`set_owner`](Self::set_owner) last stored; `None` if the store has none.
     fn owner(&self) -> impl Future<Output = StoreResult<Option<String>>> + Send {
         async { Ok(None) }
     }

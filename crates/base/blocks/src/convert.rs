@@ -23,14 +23,14 @@ use crate::cid::{Cid, CidTarget, CidVersion, IDENTITY, ParseCidError};
 use crate::hash::HashCode;
 use crate::multihash::{Multihash, ParseMultihashError};
 
-/// A digest, or the bytes of an identity CID, longer than the target type holds.
+/// The error for a digest, or the bytes of an identity CID, that is too long for the `CidGeneric` being converted to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("a digest of {bytes} bytes doesn't fit into CidGeneric<{bytes_max}>: convert to a larger CidGeneric")]
 #[non_exhaustive]
 pub struct DigestTooLong {
     /// The length of the digest.
     pub bytes: usize,
-    /// The capacity of the target type.
+    /// The longest digest, in bytes, that fits in the type being converted to.
     pub bytes_max: usize,
 }
 

@@ -13,26 +13,26 @@ pub struct BlockLimits {
     block_bytes_max: u32,
 }
 
-/// A block over the limit.
+/// The error for a block that exceeds a block size limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("a block of {bytes} bytes is over the limit of {bytes_max}")]
 pub struct BlockTooLarge {
     /// The block's length in bytes.
     pub bytes: u64,
-    /// The limit in bytes.
+    /// The block size limit that was exceeded, in bytes.
     pub bytes_max: u32,
 }
 
-/// A configured limit outside of 1 to [`BLOCK_BYTES_MAX`].
+/// The error for a configured block size limit outside of 1 to [`BLOCK_BYTES_MAX`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("the block limit must be 1 to {BLOCK_BYTES_MAX} bytes, not {bytes}")]
 pub struct BlockLimitRangeError {
-    /// The limit that was asked for, in bytes.
+    /// The rejected block size limit, in bytes.
     pub bytes: u64,
 }
 
 impl BlockLimits {
-    /// A limit of `block_bytes_max`.
+    /// Limits incoming blocks to `block_bytes_max` bytes.
     ///
     /// # Errors
     ///
@@ -44,7 +44,7 @@ impl BlockLimits {
         Ok(Self { block_bytes_max: block_bytes_max as u32 })
     }
 
-    /// The limit in bytes.
+    /// The maximum size of an incoming block, in bytes.
     #[must_use]
     pub const fn block_bytes_max(self) -> u32 {
         self.block_bytes_max
@@ -66,7 +66,7 @@ impl BlockLimits {
 }
 
 impl Default for BlockLimits {
-    /// 2 MiB, what bitswap and trustless gateways accept.
+    /// Limits blocks to 2 MiB, the size that Bitswap and trustless gateways accept.
     fn default() -> Self {
         Self { block_bytes_max: 2 << 20 }
     }

@@ -23,7 +23,7 @@ pub struct MemoryStore {
     bytes_max: u64,
 }
 
-// Each change leaves the state consistent, so the store may be used after a panic.
+// Every update leaves the store's contents consistent, so the store may be used after a caught panic.
 impl RefUnwindSafe for MemoryStore {}
 
 #[derive(Debug, Default)]

@@ -182,7 +182,8 @@ impl PartialEq for Multihash {
 impl Ord for Multihash {
     #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
-        // The first eight bytes nearly always decide the comparison, which avoids a call to `memcmp`.
+        // Fast path: compare the first eight bytes as one integer. They nearly always differ, which avoids a call to
+        // `memcmp`.
         let head = |name: &Self| name.bytes.first_chunk().copied().map(u64::from_be_bytes);
         head(self).cmp(&head(other)).then_with(|| self.bytes.cmp(&other.bytes))
     }

@@ -212,14 +212,14 @@ pub trait BlockStore: Send + Sync + fmt::Debug + 'static {
 /// corruption since the original checksum was computed would go unnoticed.
 #[async_trait]
 pub trait VouchedStore: Send + Sync {
-    /// As [`BlockStore::put_many`].
+    /// Like [`BlockStore::put_many`], but for blocks that another member may have hashed instead of this one.
     ///
     /// # Errors
     ///
     /// As [`BlockStore::put_many`].
     async fn put_vouched(&self, blocks: &[VouchedBlock]) -> Result<Vec<PutOutcome>, WriteError>;
 
-    /// As [`BlockStore::put_reserved`].
+    /// Like [`BlockStore::put_reserved`], but for a block that another member may have hashed instead of this one.
     ///
     /// # Errors
     ///

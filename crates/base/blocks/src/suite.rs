@@ -55,7 +55,7 @@ pub trait StoreFactory: Send + Sync {
     /// Where a store keeps its data: a directory, or a placeholder for a store that needs none.
     type Place: Send + Sync;
 
-    /// Creates a new, empty location.
+    /// Creates a new, empty location in which a store can keep its data.
     fn place(&self) -> Self::Place;
 
     /// Whether a location keeps its blocks while no store is open.
@@ -71,9 +71,10 @@ pub trait StoreFactory: Send + Sync {
     /// Any reason why the store didn't open; the suite reports a violation.
     async fn open(&self, place: &Self::Place) -> Result<Arc<dyn BlockStore>, OpenFailure>;
 
-    /// Damages the stored bytes of a block without the store's knowledge, and returns whether the factory supports it.
+    /// Damages the stored bytes of a block without the store's knowledge, and returns whether the factory was able to
+    /// do so.
     ///
-    /// If not, the checks of damage are skipped.
+    /// If it wasn't, the suite skips the checks that need a damaged block.
     async fn damage(&self, _place: &Self::Place, _multihash: &Multihash) -> DamageInjectionOutcome {
         DamageInjectionOutcome::Unsupported
     }
@@ -312,7 +313,7 @@ async fn puts_and_deletes_take_effect_in_some_order<F: StoreFactory>(factory: &F
 async fn an_abandoned_put_harms_nobody<F: StoreFactory>(factory: &F) -> CheckResult {
     let (_place, store) = fresh(factory).await?;
     for n in 0..20 {
-        // Polled once, then dropped: the put has started or even finished, but its caller is gone.
+        // Poll the put once and drop it, to simulate a caller that gives up after the put has started or even finished.
         let _ = store.put(numbered(n)).now_or_never();
         store.put(numbered(n)).await?;
         same("get", store.get(*numbered(n).multihash()).await?, Lookup::Present(numbered(n)))?;

@@ -26,7 +26,7 @@ enum BlockOrigin {
     Received { multihash: Multihash, bytes: Bytes, checksum: u32 },
 }
 
-/// Bytes that changed in transit.
+/// The error for a block whose bytes changed in transit, and so don't match the checksum sent with them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("the bytes have the checksum {found:#010x} instead of {expected:#010x}")]
 pub struct ChecksumMismatch {
@@ -71,9 +71,9 @@ impl VouchedBlock {
         }
     }
 
-    /// The bytes.
+    /// The block's bytes.
     ///
-    /// A clone shares them.
+    /// Cloning them shares the buffer instead of copying it.
     #[must_use]
     pub const fn bytes(&self) -> &Bytes {
         match &self.0 {

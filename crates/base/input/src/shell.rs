@@ -30,7 +30,7 @@ enum ShellArgument {
 }
 
 impl ShellCommand {
-    /// Begins with fixed words, such as the program and its subcommand.
+    /// Creates a command that begins with the fixed words `start`, such as the program and its subcommand.
     pub const fn new(start: &'static str) -> Self {
         Self { start: Some(start), arguments: Vec::new() }
     }

@@ -18,7 +18,7 @@ pub fn parse(text: &str) -> Result<u64, ParseError> {
     match size.as_u64() {
         // Refuse a decimal point without a unit prefix: in some locales, `1.000` means a thousand.
         _ if text.contains('.') && !has_prefix => Err(FORM),
-        // Zero often means "off", so a nonzero size is never rounded down to zero.
+        // Reject a nonzero size that would be rounded down to zero bytes, because zero often means "off".
         0 if text.contains(|digit| matches!(digit, '1'..='9')) => Err(FORM),
         // Detect an overflow: the parsing library saturates instead of reporting it.
         u64::MAX if text.parse::<u64>().is_err() => {

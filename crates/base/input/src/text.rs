@@ -37,5 +37,5 @@ pub fn undecodable(line: u64) -> io::Error {
     io::Error::new(ErrorKind::InvalidData, format!("line {line} {advice}"))
 }
 
-/// A size limit that is ample for keys, certificate bundles and settings.
+/// A maximum size in bytes for reading a text file, ample for keys, certificate bundles and settings.
 pub const BYTES_MAX: u64 = 16 << 20;

@@ -20,7 +20,7 @@ pub struct BatchValidator {
 }
 
 impl BatchValidator {
-    /// Begins with the group's current state.
+    /// Creates a validator for one group, starting from the current `state` of the group's log.
     #[must_use]
     pub const fn new(state: LogState) -> Self {
         Self { state, fresh: Vec::new(), truncated_from: None }

@@ -109,7 +109,7 @@ impl<L: LogStore> FaultyLog<L> {
 }
 
 impl LogFaults {
-    /// No faults yet.
+    /// Creates controls that inject no faults until some are configured.
     #[must_use]
     pub fn none() -> Self {
         Self::default()

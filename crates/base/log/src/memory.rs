@@ -57,7 +57,7 @@ impl RefUnwindSafe for DiskHandle {}
 #[derive(Debug, Default)]
 struct DiskContents {
     groups: BTreeMap<GroupId, GroupLog>,
-    /// The data that a power cut would leave, if different from `groups`.
+    /// The logs as they would be after a power cut; `None` if they would equal `groups`.
     durable: Option<BTreeMap<GroupId, GroupLog>>,
     syncs: SyncBehavior,
     /// The data that `lose_tail` reverts the disk to.

@@ -73,5 +73,6 @@ pub enum ReadError {
     Poisoned,
 }
 
-/// The bytes that [`LogReader::entries`] counts for each entry in addition to its body.
+/// The number of bytes that [`LogReader::entries`] counts against `bytes_max` for each entry, in addition to the size
+/// of its body.
 pub const ENTRY_OVERHEAD_BYTES: u64 = 64;

@@ -28,7 +28,7 @@ pub struct LogState {
     pub anchor: Anchor,
     /// The position and chain digest of the last entry; equal to `anchor` if no entry remains.
     pub last: Anchor,
-    /// The first position of each term among the remaining entries.
+    /// The position of the first entry of each term, among the entries that haven't been compacted.
     pub terms: Vec<Position>,
     /// The membership configurations in the remaining entries. The log doesn't record the configuration that is active
     /// at the anchor: the initial one is stored in the data directory, and later ones in the state machine's snapshot.
@@ -55,7 +55,7 @@ pub enum InvalidLogChange {
     /// The truncation would remove entries that are already compacted, and therefore committed.
     #[error("can't truncate the log from entry {from}: it is already compacted up to {anchor}")]
     TruncatesCompacted {
-        /// The first index to drop.
+        /// The index of the first entry that the truncation would remove.
         from: LogIndex,
         /// The position of the last compacted entry.
         anchor: Position,

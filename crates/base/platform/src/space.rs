@@ -11,13 +11,13 @@ use std::path::Path;
 pub struct VolumeSpace {
     /// The total size of the volume, in bytes.
     pub bytes: u64,
-    /// The free space available to this user.
+    /// The free space on the volume that is available to the process's user, in bytes.
     pub free_bytes: u64,
     /// The total number of inodes.
     pub inodes: u64,
     /// The free inodes available to this user.
     pub free_inodes: u64,
-    /// The unit of allocation, in bytes.
+    /// The size of the file system's allocation unit, in bytes.
     pub unit: u64,
 }
 

@@ -16,7 +16,7 @@ pub struct KeyList {
 }
 
 impl KeyList {
-    /// An empty list with capacity for `keys` keys of the usual length.
+    /// Creates an empty list with capacity for `keys` keys of `USUAL_KEY_BYTES` bytes each.
     #[must_use]
     pub fn with_capacity(keys: usize) -> Self {
         Self { bytes: Vec::with_capacity(keys * USUAL_KEY_BYTES), lengths: Vec::with_capacity(keys) }

@@ -4,9 +4,9 @@
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct TableDiskSpace {
-    /// The size of the volume.
+    /// The total size, in bytes, of the disk volume that contains the table.
     pub volume_bytes: u64,
-    /// The free space of the volume.
+    /// The free space on the table's volume, in bytes.
     pub free_bytes: u64,
     /// A lower bound on the free space inside the table's own files, which the table can reuse without growing.
     pub reusable_bytes: u64,

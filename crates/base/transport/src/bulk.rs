@@ -56,7 +56,7 @@ pub enum BulkError {
 }
 
 impl Bulk {
-    /// Header and body together, in bytes.
+    /// The total size of the transfer's header and body, in bytes.
     #[must_use]
     pub const fn bytes(&self) -> usize {
         self.header.len() + self.body.len()

@@ -33,7 +33,8 @@ pub struct BulkBudget {
     budget: Arc<Semaphore>,
 }
 
-/// The share of the budget reserved for one transfer, held until the consumer has taken the transfer.
+/// The part of a peer's receive buffer budget that is reserved for one bulk transfer. It is released once the consumer
+/// has taken the transfer from the inbox.
 #[derive(Debug)]
 pub struct BulkBudgetReservation {
     inbox: Arc<SharedBulkInbox>,

@@ -78,7 +78,7 @@ pub enum OpenError {
     /// The peer has our own id.
     #[error("node {node} is the local node")]
     LocalId {
-        /// The id.
+        /// The node id that both the peer and this node have.
         node: NodeId,
     },
     /// The transport is closed.

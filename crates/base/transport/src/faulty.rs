@@ -26,11 +26,11 @@ pub struct TransportFaultRates {
     pub frames_dropped_per_mille: u16,
     /// The rate of frames that are sent twice.
     pub frames_duplicated_per_mille: u16,
-    /// Frames held back until one to eight later frames to the same peer have overtaken them.
+    /// The rate of frames that are delayed until one to eight later frames to the same peer have overtaken them.
     pub frames_delayed_per_mille: u16,
-    /// Transfers that fail with [`BulkError::Refused`] and aren't sent.
+    /// The rate of bulk transfers that fail with [`BulkError::Refused`] and aren't sent.
     pub bulks_refused_per_mille: u16,
-    /// Transfers that fail with [`BulkError::Lost`], although about half of them are sent.
+    /// The rate of bulk transfers that fail with [`BulkError::Lost`], although about half of them are sent.
     pub bulks_lost_per_mille: u16,
 }
 

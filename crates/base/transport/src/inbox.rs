@@ -213,8 +213,9 @@ struct InboxItem {
 }
 
 impl InboxState {
-    /// Ends the live connection of `node`, if any. A connection leaves no trace if its `Connected` is still in the queue. So
-    /// a flapping peer has at most one `Disconnected` and one `Connected` in the queue, however slow the consumer is.
+    /// Ends the live connection of `node`, if any. If the consumer hasn't yet taken the connection's `Connected` event,
+    /// that event and the connection's frames are removed from the queue, and no `Disconnected` is added. So a flapping
+    /// peer has at most one `Disconnected` and one `Connected` in the queue, however slow the consumer is.
     fn end(&mut self, node: NodeId) {
         let Some(live) = self.connections.remove(&node) else { return };
         live.budget.close();
@@ -234,5 +235,5 @@ impl InboxState {
     }
 }
 
-/// The bytes that an inbox counts for each frame, in addition to the frame's length.
+/// The number of bytes that each frame counts against its peer's queue limit, in addition to the frame's length.
 pub const FRAME_OVERHEAD_BYTES: u32 = 256;

@@ -44,7 +44,7 @@ pub struct RemoteRequestId {
     pub incarnation: Incarnation,
     /// Identifies the current run of the requester's process.
     pub boot: BootNonce,
-    /// The number of the request within that run.
+    /// The sequence number of the request within the current run of the requester's process.
     pub counter: u64,
 }
 

@@ -16,7 +16,7 @@ use crate::position::LogIndex;
 pub struct ImportId {
     /// The index of the log entry with the command that opened the import.
     pub opened: LogIndex,
-    /// The position of the command in the entry, counted from 0.
+    /// The position, among the commands of that log entry, of the command that opened the import, counted from 0.
     pub number: u32,
 }
 

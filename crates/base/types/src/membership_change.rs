@@ -62,19 +62,19 @@ pub enum MembershipChangeRefusal {
     /// Another change is in progress; only one change at a time is possible.
     #[error("another change, begun at entry {index}, is under way")]
     InProgress {
-        /// The index of the other change's latest entry.
+        /// The log index of the latest entry of the membership change that is in progress.
         index: LogIndex,
     },
     /// A member with this id exists, but has a different incarnation.
     #[error("node {node} is a member with a different data directory (incarnation mismatch)")]
     OtherIncarnation {
-        /// The id.
+        /// The id of the existing member.
         node: NodeId,
     },
     /// The id, or a higher id, was assigned before. Ids are never reused.
     #[error("node id {node} can't be assigned any more; the next one is {next}")]
     IdUsed {
-        /// The id.
+        /// The rejected node id.
         node: NodeId,
         /// The lowest free id.
         next: NodeId,
@@ -88,13 +88,13 @@ pub enum MembershipChangeRefusal {
     /// The id doesn't belong to a current or former member.
     #[error("node {node} is not a member")]
     NotAMember {
-        /// The id.
+        /// The unknown node id.
         node: NodeId,
     },
     /// A node can't be promoted and removed at once.
     #[error("node {node} is both to be promoted and to be removed")]
     Contradiction {
-        /// The id.
+        /// The node that the change would both promote and remove.
         node: NodeId,
     },
     /// A learner lacks entries or payloads: as a voter, the learner would leave the group with too few copies.

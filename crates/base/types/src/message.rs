@@ -145,7 +145,7 @@ pub enum AppendVerdict {
     },
     /// The follower has no entry, or a different entry, at `prev`.
     Conflict {
-        /// The refused `prev.index`.
+        /// The `prev.index` of the `AppendEntries` request that the follower refused.
         prev_index: LogIndex,
         /// Helps the leader choose the next index to probe.
         hint: ConflictHint,

@@ -16,7 +16,7 @@ use crate::position::LogIndex;
 pub struct SessionId {
     /// The index of the log entry with the command that opened the session.
     pub opened: LogIndex,
-    /// The position of the command in the entry, counted from 0.
+    /// The position, among the commands of that log entry, of the command that opened the session, counted from 0.
     pub number: u32,
 }
 
@@ -86,6 +86,6 @@ impl fmt::Debug for SessionSequenceNumber {
     }
 }
 
-/// The maximum number of commands from a session's first pending command to its latest. A replica keeps at most this
-/// many outcomes per session.
+/// The maximum number of sequence numbers from a session's oldest command that still awaits a response to its newest
+/// command. A replica keeps at most this many outcomes per session.
 pub const PENDING_COMMANDS_MAX: u64 = 4_096;

@@ -95,7 +95,7 @@ async fn upload(arguments: ImportArguments, output: &mut Output) -> Result<CliEx
         if !matches!(imported, Ok(CliExitCode::Done)) {
             session.leave_reference(output);
         }
-        // Even if a file failed, the roots of the earlier files are pinned.
+        // Pin the roots of the CAR files imported so far, even if a later file failed.
         let pinned = session.pin(&whole, output).await;
         imported = imported.map(|exit| exit.max(pinned));
     }
@@ -313,7 +313,8 @@ async fn report(
     Ok(exit)
 }
 
-/// Searches each root's DAG separately, adds the roots that can be pinned to `whole`, and reports the others.
+/// Searches each root's DAG separately for missing blocks, adds the roots that can be pinned to `whole`, and reports
+/// the roots that can't.
 async fn add_whole_roots(
     client: &Client,
     roots: &[Cid],

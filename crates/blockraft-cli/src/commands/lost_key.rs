@@ -181,7 +181,7 @@ fn keys_of_client(
     if keys.len() > 1 && keys.contains(&own) {
         keys.retain(|key| *key != own);
         if revokes_own {
-            // This command's own key is revoked last, since that closes the connection.
+            // Revoke the key that this command connects with last, since revoking it closes the connection.
             keys.push(own);
         } else {
             output

@@ -420,8 +420,8 @@ async fn invite(arguments: &InviteArguments, output: &mut Output) -> Result<CliE
     }
 }
 
-/// Adds an invited member to the client credentials directory. Later commands couldn't learn the host name otherwise,
-/// because nodes report IP addresses.
+/// Saves the address of a newly added member, as the user typed it, in the client credentials directory. Later commands
+/// couldn't learn its host name otherwise, because nodes report IP addresses.
 fn save_name(connection: &ConnectionArguments, invited: MemberAddress, output: &Output) {
     let mut members = connection.saved_members();
     members.retain(|member| member.node != invited.node);
@@ -489,7 +489,7 @@ async fn warn_of_problems(client: &Client, change: &MembershipChange, output: &O
     }
 }
 
-/// Repeats the request until the change is complete or refused, or the time is up.
+/// Requests the membership change repeatedly, until it is complete or refused, or the command's timeout expires.
 async fn ask(
     client: &Client,
     connection: &ConnectionArguments,
@@ -525,7 +525,7 @@ async fn ask(
     }
 }
 
-/// Prints the outcome; `invited` is the node that the change added.
+/// Prints the outcome of a membership change; `invited` is the node that the change added, if any.
 fn told(
     outcome: &ChangeMembersOutcome,
     invited: Option<NodeId>,
@@ -554,7 +554,7 @@ fn told(
 /// seconds.
 const CLIENTS_HEAR_WITHIN: Duration = Duration::from_secs(3);
 
-/// The pause between two requests for the same change.
+/// The pause before a request for a membership change is repeated.
 const PAUSE: Duration = Duration::from_millis(300);
 
 const AFTER_HELP: &str = "\

@@ -4,7 +4,8 @@ use blockraft_catalog::Owner;
 use blockraft_client::{Client, DagError, ListedOwner};
 
 pub(crate) async fn find_owner(client: &Client, owner: &Owner) -> Result<Option<ListedOwner>, DagError> {
-    // The listing starts after the given name, so pass a prefix of the owner's name, which sorts before it.
+    // The owner listing starts after the name that it is given. Drop the last character of the wanted name, so that the
+    // listing starts before that owner.
     let mut after = owner.to_string();
     after.pop();
     loop {

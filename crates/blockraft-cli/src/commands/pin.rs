@@ -321,7 +321,8 @@ async fn change(
     Ok(exit.max(skipped))
 }
 
-/// Removes pins of one root, and prints them. Returns the widest `PinExtent` among them.
+/// Removes the pins of `cid` that `options` selects, and tells the user which were removed. Returns the widest
+/// `PinExtent` of the removed pins, or `None` if none was removed.
 async fn remove(
     client: &Client,
     pins: &PinSet,

@@ -251,7 +251,7 @@ async fn go_on(
 }
 
 fn print_next_steps(path: &Path, output: &mut Output) {
-    // Errors are ignored: if the catalog can't be read, that has already been reported.
+    // Ignore a failure to read the bucket's prefix: an unreadable catalog has already been reported.
     if let Ok(Some(prefix)) = bucket_prefix(path) {
         output.warn(format_args!(
             "once started, this node writes to {prefix}. If this is a rehearsal on a copy, first repeat this \

@@ -267,7 +267,8 @@ async fn roll_back(
     }
 }
 
-/// Pins `cid` for the operator, and moves the reference there. Returns the previous CID.
+/// Pins `cid` on behalf of the operator, and points the reference `name` at it. Returns the CID that the reference
+/// pointed to before.
 async fn pin_and_move(
     client: &Client,
     name: &str,
@@ -388,7 +389,7 @@ async fn warn_of_published(client: &Client, deleted: &[&String], output: &Output
 /// The precondition of a reference change: the CID that the reference must currently point to.
 #[derive(Clone, Debug)]
 enum ExpectedCid {
-    /// Any CID, or no reference at all.
+    /// No precondition: the reference may point to any CID, or may not exist.
     Anything,
     /// Exactly this CID; `None` if the reference must not exist.
     Exactly(Option<Cid>),

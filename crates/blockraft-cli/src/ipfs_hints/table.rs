@@ -180,7 +180,8 @@ pub(super) const OPTIONS: &[(&str, &str, &str)] = &[
     ),
 ];
 
-/// The placeholder in [`OPTIONS`] for an extra positional argument.
+/// The placeholder in [`OPTIONS`] for a positional argument that the `ipfs` command takes but this program's command
+/// doesn't.
 pub(super) const SURPLUS: &str = "ARGUMENT";
 
 const DIRECTORY: &str = "`blockraft files CID` lists a directory; `blockraft ls` lists all blocks";

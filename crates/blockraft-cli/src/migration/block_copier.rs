@@ -19,7 +19,7 @@ use crate::progress::TransferProgress;
 pub(crate) struct BlockCopier<'a> {
     pub(crate) client: &'a Client,
     pub(crate) effect: MigrationRunMode,
-    /// The longest block to accept.
+    /// The maximum size of a block to migrate, in bytes.
     pub(crate) block_max: usize,
     pub(crate) progress: TransferProgress,
     /// Used only to write messages to standard error.
@@ -29,7 +29,7 @@ pub(crate) struct BlockCopier<'a> {
     left_out: Mutex<BTreeMap<Multihash, SkipReason>>,
 }
 
-/// Why a block was left out.
+/// Why a block wasn't migrated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum SkipReason {
     /// Every source said that it doesn't have the block.
@@ -84,14 +84,14 @@ impl<'a> BlockCopier<'a> {
         done
     }
 
-    /// Whether the cluster has the blocks.
+    /// Returns, for each multihash in `names`, whether the cluster has that block.
     pub(crate) async fn has(&self, names: &[Multihash]) -> Result<Vec<bool>, CommandError> {
         let found = self.client.stat_many(names, Consistency::Confirmed).await.into_iter();
         let found = found.map(|found| found.map(|length| length.is_some()));
         found.collect::<Result<_, _>>().map_err(|error| file_failure("looking for blocks", &error))
     }
 
-    /// Puts blocks. A block over the limit of the nodes is left out.
+    /// Puts blocks into the cluster. A block that exceeds the nodes' maximum block size is reported and skipped.
     pub(crate) async fn put(&self, blocks: Vec<Block>) -> Result<(), CommandError> {
         let names: Vec<(Multihash, u64)> =
             blocks.iter().map(|block| (*block.multihash(), block.bytes().len() as u64)).collect();
@@ -164,7 +164,7 @@ impl<'a> BlockCopier<'a> {
         self.left_out.lock().contains_key(name)
     }
 
-    /// The number of blocks that were left out.
+    /// The number of blocks that couldn't be migrated.
     pub(crate) fn left_out(&self) -> usize {
         self.left_out.lock().len()
     }

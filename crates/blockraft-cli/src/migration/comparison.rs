@@ -24,7 +24,8 @@ pub(crate) struct ClusterPinMatch {
     pub(crate) is_equal: bool,
     /// The cluster has a pin that differs from the requested one only in its metadata.
     pub(crate) has_other_meta: bool,
-    /// The cluster also has an unnamed pin, which would keep the blocks after the requested pin is removed.
+    /// Besides the requested pin, the cluster has an unnamed pin of the same root, which would keep the blocks after
+    /// the requested pin is removed.
     has_nameless: bool,
 }
 
@@ -68,7 +69,7 @@ pub(crate) async fn compare(
     Ok(differences)
 }
 
-/// Looks up each pin of the cluster in the source.
+/// Looks up each pin of the cluster in `pins`, the pin list of the migration's source, and counts the differences.
 async fn check_cluster(
     copier: &BlockCopier<'_>,
     pins: &mut PinList,
@@ -83,7 +84,7 @@ async fn check_cluster(
             expiries.push((key(&root, pin.extent(), &pin.name), pin.expires.map_or(NEVER, |time| time / 1_000)));
         }
     }
-    // A pin that the source lists twice gets the later expiry.
+    // If the migration's source lists a pin twice, keep only the entry with the later expiry.
     expiries.sort_unstable_by_key(|(key, expiry)| (*key, Reverse(*expiry)));
     expiries.dedup_by_key(|(key, _)| *key);
 

@@ -33,7 +33,7 @@ struct PinCopyWalk<'a> {
     wanted: Vec<Cid>,
     extent: PinExtent,
     search: &'a BlockSearch,
-    /// The first reason why the DAG can't be pinned.
+    /// The first problem found during the walk that prevents pinning the DAG.
     obstacle: Option<String>,
 }
 

@@ -108,7 +108,8 @@ async fn take_all(
     Ok(if skipped == 0 { copier.exit() } else { CliExitCode::Failed })
 }
 
-/// Pins all blocks of the list, and returns the root of that pin; `None` if the list is empty.
+/// Stores the DAG `list`, which links to every imported block, pins it, and returns its root; `None` if it links to no
+/// block.
 async fn pin_all(
     copier: &BlockCopier<'_>,
     mut list: KeepAllBlocksDag,

@@ -35,7 +35,7 @@ pub(crate) struct ForeignPin {
 #[serde(rename_all = "lowercase")]
 pub(crate) enum ForeignPinKind {
     Direct,
-    /// A part of a sharded DAG, whose root has a pin too.
+    /// One shard of a DAG that IPFS Cluster has split into several pins. The DAG's root has a separate pin.
     Shard,
     #[default]
     #[serde(other)]

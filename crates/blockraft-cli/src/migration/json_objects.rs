@@ -31,7 +31,8 @@ impl<'a> JsonObjectReader<'a> {
         Ok(Self { bytes: BufReader::new(decoded).bytes().peekable(), is_utf16, line: 1, is_in_array: false })
     }
 
-    /// The next item, cut to [`OBJECT_BYTES_MAX`], with the number of its first line.
+    /// Returns the text of the next JSON object, truncated to [`OBJECT_BYTES_MAX`], and the number of the line on which
+    /// it starts.
     pub(crate) fn next(&mut self) -> io::Result<Option<(u64, Vec<u8>)>> {
         let first = loop {
             match self.byte()? {
@@ -62,7 +63,8 @@ impl<'a> JsonObjectReader<'a> {
                 text.push(byte);
             }
         }
-        // The decoder replaces invalid UTF-16. Invalid UTF-8 passes through, and the caller's parser refuses it.
+        // Reject invalid UTF-16, which the decoder has turned into replacement characters. Invalid UTF-8 needs no check
+        // here: it passes through unchanged, and the caller's parser refuses it.
         if self.is_utf16 && String::from_utf8_lossy(&text).contains(char::REPLACEMENT_CHARACTER) {
             return Err(text::undecodable(line));
         }

@@ -16,7 +16,7 @@ pub(super) struct KeepAllBlocksDag {
     /// For each level of the DAG, from the leaves up: the links that haven't been written to a list block (an inner
     /// node) yet.
     levels: Vec<Vec<Cid>>,
-    /// List blocks that have yet to be stored.
+    /// The finished inner nodes of the DAG that haven't been put into the cluster yet.
     unstored: Vec<Block>,
 }
 
@@ -35,7 +35,7 @@ impl KeepAllBlocksDag {
         top
     }
 
-    /// Stores the list blocks that are complete.
+    /// Puts the DAG's finished inner nodes into the cluster.
     pub(super) async fn store(&mut self, client: &Client) -> Result<(), CommandError> {
         if self.unstored.is_empty() {
             return Ok(());

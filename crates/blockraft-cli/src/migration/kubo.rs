@@ -66,7 +66,7 @@ struct KuboMigration<'a> {
     owned: Option<TenantOwnedPins>,
     /// Whether a dry run must also check the blocks of pins that already exist, because the cluster has lost a block.
     checks_existing_pins: bool,
-    /// The cluster's time at the start, in milliseconds since 1970.
+    /// The cluster's time when the migration started, in milliseconds since 1970.
     started: u64,
 }
 

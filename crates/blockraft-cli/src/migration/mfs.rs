@@ -21,7 +21,7 @@ pub(super) struct MergeResult {
     pub(super) added: u64,
     /// The entries that weren't migrated, each with the reason.
     pub(super) failed: Vec<(String, CommandError)>,
-    /// Why this client can't change MFS at all.
+    /// The permission error, if this client isn't allowed to change the cluster's MFS at all.
     pub(super) barred: Option<DagError>,
 }
 
@@ -110,7 +110,8 @@ impl MergeResult {
     }
 }
 
-/// Merges the items into the latest MFS root. The outcomes are valid only if the new root was published.
+/// Merges the entries of `batch` into the cluster's latest MFS root. The returned outcomes are valid only if the MFS
+/// reference was then updated to the new root.
 async fn take(
     copier: &BlockCopier<'_>,
     blocks: &dyn BlockAccess,

@@ -94,8 +94,8 @@ pub(crate) fn of_restrictions(repository: &Path, output: &Output) {
     }
 }
 
-/// Warns of what isn't migrated from the repository that contains a block directory. Returns whether the repository may
-/// have blocks elsewhere.
+/// Warns of what isn't migrated from the Kubo repository at `repository`. Returns whether the repository may keep
+/// blocks outside its block directory, as with Kubo's filestore.
 pub(crate) fn of_repository(repository: &Path, keys: KeyMigrationReporting, output: &Output) -> bool {
     of_restrictions(repository, output);
     let source = escaped(repository.display()).to_string();
@@ -165,9 +165,9 @@ impl PinsetRoots {
     }
 }
 
-/// The warning for a migration that has no access to a repository.
+/// The warning for a migration that can't read Kubo's repository on disk, and so can't see its swarm key or denylists.
 pub(super) const INVISIBLE_OVER_RPC: &str =
     "swarm.key and denylists are not checked or migrated; if Kubo has them, set swarm_key_file and http_denylist first";
 
-/// The timeout for a Kubo's first responses.
+/// The timeout for the requests that read a Kubo node's key list and import settings.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);

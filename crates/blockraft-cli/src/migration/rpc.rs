@@ -28,7 +28,7 @@ use crate::exit::{CommandError, causes};
 #[derive(Clone, Debug)]
 pub(crate) struct KuboRpc {
     client: Client<HttpConnector, Empty<Bytes>>,
-    /// The address, such as `http://127.0.0.1:5001`.
+    /// The address of Kubo's RPC API, such as `http://127.0.0.1:5001`.
     pub(crate) address: String,
     authorization: Option<HeaderValue>,
     heard: Arc<AtomicU64>,
@@ -40,9 +40,9 @@ pub(crate) enum RpcError {
     /// The server can't be reached.
     #[error("no answer from {address}")]
     Unreachable {
-        /// The address.
+        /// The address of Kubo's RPC API.
         address: String,
-        /// The cause.
+        /// The error of the HTTP client.
         source: ClientError,
     },
     /// The server refused or failed.
@@ -65,7 +65,7 @@ pub(crate) enum RpcError {
     /// The server sent nothing within the timeout.
     #[error("the server sent nothing for {} seconds", RESPONSE_TIMEOUT.as_secs())]
     Late,
-    /// A block is too long.
+    /// A block that Kubo returned exceeds the maximum block size.
     #[error("the block has more than {bytes_max} bytes")]
     TooLong {
         /// The maximum block length in bytes.
@@ -108,7 +108,8 @@ impl KuboRpc {
         Ok(Self { client, address: address.ok_or_else(malformed)?, authorization, heard: Arc::default() })
     }
 
-    /// A counter that increases whenever data arrives for a block or for another short response.
+    /// Returns a counter for detecting a silent Kubo. It increases whenever a piece arrives of a response that is read
+    /// into memory, such as a block.
     pub(crate) fn heard(&self) -> u64 {
         self.heard.load(Ordering::Relaxed)
     }

@@ -27,7 +27,7 @@ pub(crate) struct KuboSources {
     changes: watch::Sender<()>,
 }
 
-/// The search for the blocks of one pin.
+/// The state of the search for one pin's blocks across the Kubo nodes.
 #[derive(Debug)]
 pub(crate) struct BlockSearch {
     on_silence: UnresponsiveKuboPolicy,
@@ -90,7 +90,8 @@ impl KuboSources {
         Self { all: rpcs.iter().map(source).map(Arc::new).collect(), changes }
     }
 
-    /// A receiver that is notified when a Kubo responds again, or is given up.
+    /// Returns a receiver that is notified when an unresponsive Kubo node responds again, or when the migration stops
+    /// using a Kubo node for good.
     pub(crate) fn changes(&self) -> watch::Receiver<()> {
         self.changes.subscribe()
     }
@@ -126,7 +127,8 @@ impl KuboSources {
         Err(if are_gone { FetchFailure::AllGone(reasons.join("; ")) } else { FetchFailure::Refused(reasons) })
     }
 
-    /// The sources with their indexes, sorted by the estimated time for one more block.
+    /// Returns the Kubo nodes with their indexes, in the order in which to ask them: by the estimated time to fetch one
+    /// more block, but last those that failed to return the previous block of `search`.
     fn order(&self, search: &BlockSearch) -> Vec<(usize, &Arc<KuboSource>)> {
         let mut order: Vec<_> = self.all.iter().enumerate().collect();
         order.sort_by_cached_key(|(index, source)| {

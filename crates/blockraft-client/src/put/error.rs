@@ -29,7 +29,7 @@ pub enum PutError {
     /// The block is longer than the cluster accepts, and was not put.
     #[error("block {multihash} of {bytes} bytes is over the limit of {bytes_max}")]
     BlockTooLong {
-        /// The block.
+        /// The multihash of the block that is too long.
         multihash: Multihash,
         /// The length of the block in bytes.
         bytes: u64,

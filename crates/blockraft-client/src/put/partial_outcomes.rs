@@ -21,7 +21,7 @@ use crate::unavailable::MemberFailureKind;
 
 pub(super) struct PartialPutOutcomes<'a> {
     pool: &'a Arc<MemberPool>,
-    /// When the batch began.
+    /// When the client began to put the batch of blocks.
     started: Instant,
 }
 

@@ -1,4 +1,5 @@
-//! Replaces denylists in a restored catalog that has no log yet, so that the node never serves with the older ones.
+//! Replaces denylists in a restored catalog that has no log yet, so that the node never serves with the backup's older
+//! denylists.
 
 use std::collections::BTreeMap;
 

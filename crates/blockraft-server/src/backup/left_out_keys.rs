@@ -22,7 +22,7 @@ pub(super) async fn record(client: &Client, backup: &BackupManifest) -> Result<(
         return Ok(());
     }
     match client.change_reference(ReferenceChange { name: NAME.into(), expected, target }).await {
-        // Another backup has just finished and updated the record.
+        // Not an error: a concurrent backup has just finished and updated the record of left-out keys.
         Err(DagError::ReferenceDiffers) => Ok(()),
         changed => changed,
     }

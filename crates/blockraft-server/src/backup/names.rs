@@ -29,7 +29,8 @@ pub(super) fn write_keys(data_dir: &Path, keys: &[SwarmKey]) -> Result<(), anyho
     Ok(File::open(swarm)?.sync_all()?)
 }
 
-/// Merges the keys of all members. The peer key of the member with the lowest id stays `self`.
+/// Assigns a file name to each distinct key of the backed-up members. The peer key of the member with the lowest id
+/// keeps the name `self`; the other peer keys become `former-node-ID`.
 fn by_file_name(keys: &[SwarmKey]) -> BTreeMap<String, &SwarmKey> {
     let (mut peers, named): (Vec<&SwarmKey>, Vec<&SwarmKey>) = keys.iter().partition(|key| key.name == SELF_KEY);
     peers.sort_by_key(|key| key.holder);

@@ -80,8 +80,8 @@ impl RestoreTargetBucket {
         Ok(Self { store: retry.around(store), address: label })
     }
 
-    /// Copies the blocks into the new cluster's own prefix, and returns its address. Packs of earlier attempts are
-    /// kept.
+    /// Copies the backup's blocks into the new cluster's own bucket prefix. Returns the missing blocks and the address
+    /// of the prefix. Packs that earlier restore attempts uploaded are kept.
     pub(super) async fn copy(
         &self,
         (dir, cluster): (&Path, ClusterId),
@@ -144,7 +144,8 @@ impl RestoreTargetBucket {
         format!("{}/{prefix}", self.address.as_str().trim_end_matches('/'))
     }
 
-    /// Attaches the bucket in the same way as a running cluster does, except for the [`backfill`].
+    /// Attaches the bucket to the restored catalog in the same way as a running cluster does, but doesn't run the
+    /// [`backfill`].
     async fn attach(&self, offline: &OfflineTieringHost, id: u64) -> Result<BucketTier, anyhow::Error> {
         offline.apply(RequestCommand::Enable.into())?;
         let host: &dyn TieringHost = offline;

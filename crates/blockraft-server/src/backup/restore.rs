@@ -296,7 +296,8 @@ async fn write_catalog(
     if has_tokens && !options.with_tokens {
         require_tokens(&mut catalog).context("requiring tokens")?;
     }
-    // A checkpoint isn't a backup, so its record of the keys that the last backup left out is still valid.
+    // Record which keys this backup left out. Skip that when restoring a checkpoint: its catalog's record describes the
+    // cluster's last real backup, and is still valid.
     if !backup.is_checkpoint {
         record_left_out_keys(&mut catalog, backup).context("recording the keys that the backup lacks")?;
     }

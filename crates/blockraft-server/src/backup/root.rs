@@ -46,9 +46,9 @@ pub struct RestoredPin {
     pub options: PinOptions,
     /// The pin's owner, if it has one.
     pub owner: Option<Owner>,
-    /// The expiry in milliseconds since 1970.
+    /// When the pin expires, in milliseconds since 1970.
     pub expires: Option<u64>,
-    /// Whether the expiry was dropped because it has passed.
+    /// Whether the pin's expiry time in the backup has passed, so that the pin is restored without an expiry.
     pub has_expired: bool,
     /// Whether the restore has renamed the pin from `public/…` to `hidden/…`.
     pub is_hidden: bool,
@@ -79,7 +79,8 @@ pub enum RootRestoreError {
     /// pins were set.
     #[error("a plain pin keeps the blocks, since the pin {} was refused", .0.as_ref().map_or("with an expiry".to_owned(), |owner| format!("of {owner}")))]
     Refused(Option<Owner>, #[source] Box<DagError>),
-    /// No owner was chosen, and the backups have pins of these owners. `None` stands for pins without an owner.
+    /// Several owners have pinned the root in the backups, and none was chosen. `None` in the list stands for pins
+    /// without an owner.
     #[error("several owners have pinned this root: {}", listed(.0))]
     SeveralOwners(Vec<Option<Owner>>),
     /// The chosen owner has no pin of the root in the searched backups.
@@ -276,13 +277,14 @@ impl RestoredPin {
         }
     }
 
-    /// Drops the expiry if it has passed at `time`.
+    /// Removes the pin's expiry time if it has passed at `time`.
     fn evaluated_at(self, time: ClusterTime) -> Self {
         let expires = self.saved_expiry.filter(|expiry| time.expiry_after(Duration::ZERO) < *expiry);
         Self { expires, has_expired: expires != self.saved_expiry, ..self }
     }
 
-    /// Sets the pin. An existing pin keeps its expiry, which replaces the one in `self`, and is completed if necessary.
+    /// Sets the pin in the cluster. If the pin exists already, it is completed if necessary and keeps its expiry, which
+    /// is copied to `self`.
     async fn set(&mut self, client: &Client) -> Result<PinOutcome, DagError> {
         if let Some(row) = self.existing(client).await? {
             self.expires = row.expires.map(|seconds| seconds.saturating_mul(1_000));

@@ -51,7 +51,7 @@ impl ClusterBackupSource {
         let expected = expected.map(|reference| reference.current.target);
         let target = ReferenceTarget::of_record(&backup.time).ok().map(|target| target.0);
         match self.client.change_reference(ReferenceChange { name: LAST_BACKUP.into(), expected, target }).await {
-            // Another backup has just finished and updated the record.
+            // Not an error: a concurrent backup has just finished and recorded its own time as that of the last backup.
             Err(DagError::ReferenceDiffers) => Ok(()),
             changed => changed,
         }
@@ -91,7 +91,8 @@ impl ClusterBackupSource {
     async fn ensure_bootstrap_id(&self) -> Result<(), DagError> {
         if self.client.reference(BOOTSTRAP_ID_REFERENCE, Consistency::Linearizable).await?.is_none() {
             let last = self.client.reference(LAST_BACKUP, Consistency::Linearizable).await?;
-            // The random id is larger than any timestamp, and small enough for every JSON parser to read exactly.
+            // Without an earlier backup, whose time serves as the id, draw a random id. It is larger than any
+            // timestamp, and small enough for every JSON parser to read exactly.
             let drawn =
                 ReferenceTarget::of_record(&rand::random_range(1_u64 << 52..1 << 53)).ok().map(|target| target.0);
             let target = last.map(|reference| reference.current.target).or(drawn);

@@ -69,7 +69,8 @@ pub enum AdmitMemberError {
 pub async fn admit(config: &ClientConfig, address: &PeerAddress) -> Result<AdmittedMember, AdmitMemberError> {
     let response = ask(address, &config.credentials, config.cluster).await;
     let (incarnation, address) = match response.map_err(|error| AdmitMemberError::NoNewcomer(error.into()))? {
-        // Use the address as the member itself writes it, because the configuration has that form.
+        // Take the address from the new member's own member list, because the Raft configuration has the address in
+        // that form.
         BootstrapInquiryResponse::Empty(mut empty) => (empty.incarnation, empty.listed.remove(&empty.name)),
         BootstrapInquiryResponse::Running(running) => (running.incarnation, None),
     };

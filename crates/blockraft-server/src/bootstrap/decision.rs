@@ -42,7 +42,8 @@ impl<'a> BootstrapDecider<'a> {
         Self { plan, incarnation, bootstrap, veto: None }
     }
 
-    /// Decides the next step from one round of responses. The round must have started after the previous round ended.
+    /// Decides the next bootstrap step from the members' responses to one round of inquiries. The round must have
+    /// started after the previous round ended.
     pub(crate) fn decide(&mut self, round: &InquiryRound) -> BootstrapStep {
         let running = |name: &String| round.get(name)?.as_ref().ok()?.running();
         let found = |name: &String| match running(name) {

@@ -46,7 +46,7 @@ pub(crate) struct UninitializedMember {
 pub(crate) struct RunningMember {
     #[serde(with = "hex")]
     pub(crate) incarnation: Incarnation,
-    /// The log index of the configuration.
+    /// The log index of the member's current Raft configuration.
     pub(crate) index: u64,
     pub(crate) is_committed: bool,
     pub(crate) next_id: NodeId,
@@ -74,7 +74,8 @@ impl RunningMember {
         self.members.iter().filter_map(|member| Some((member.node, member.address.as_ref()?.parse().ok()?))).collect()
     }
 
-    /// The member with this incarnation, if the configuration is committed.
+    /// Finds the member with this incarnation in the reported Raft configuration. Returns `None` while that
+    /// configuration is uncommitted.
     pub(crate) fn member(&self, incarnation: Incarnation) -> Option<&KnownMember> {
         self.members.iter().find(|member| self.is_committed && member.incarnation == incarnation)
     }
@@ -133,7 +134,7 @@ pub(crate) fn responder(
     let path = directory.path().to_owned();
     let file = directory.identity.clone();
     let memberships = node.memberships();
-    // The error can be ignored: a member with an unreadable plan wouldn't have started.
+    // A read error can be ignored: this member wouldn't have started if its `plan.toml` were unreadable.
     let listed = MemberVolume::listed_around(&path).unwrap_or_default();
     move |head| {
         if head != INQUIRY_HEAD {

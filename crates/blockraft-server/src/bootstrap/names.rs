@@ -86,12 +86,13 @@ impl MemberNames {
         self.members().filter_map(|(_, node)| Some((node, self.of(node)?.to_owned()))).collect()
     }
 
-    /// All pairs of a name and a member that it matches.
+    /// Iterates over all pairs of a member name and a node id. An ambiguous name occurs once for each member that it
+    /// may refer to.
     pub fn members(&self) -> impl Iterator<Item = (&str, NodeId)> {
         self.0.iter().flat_map(|(name, meanings)| meanings.nodes.iter().map(move |node| (name.as_str(), *node)))
     }
 
-    /// A name that matches only `node`.
+    /// Returns a member name that refers to `node` and to no other member.
     #[must_use]
     pub fn of(&self, node: NodeId) -> Option<&str> {
         self.0.iter().find(|(_, meanings)| meanings.nodes.iter().eq([&node])).map(|(name, _)| name.as_str())

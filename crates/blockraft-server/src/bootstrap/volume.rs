@@ -106,7 +106,8 @@ impl MemberVolume {
     fn update(&self, directory: &mut DataDir, plan: &ClusterPlan, last: Option<PlanFile>) -> Result<(), anyhow::Error> {
         let file = directory.identity.clone();
         let secret = self.take_authority(&file, &plan.secret)?;
-        // Renew before the node listens: after a restart, an operator expects that the old CA is no longer trusted.
+        // If the CA has changed, renew the node's certificate before the node listens: after a restart, an operator
+        // expects that the old CA is no longer trusted.
         let trusted = secret.authority.certificate_pem();
         if directory.credentials.authority_pem != trusted && !leads_back(&directory.credentials, trusted)? {
             CaDirectory::open(&self.0)?.renew_node(directory.path())?;

@@ -237,5 +237,5 @@ fn advice(volume: &MemberVolume, plan: &ClusterPlan, running: &RunningMember, ro
 
 const ROUND_PAUSE: Duration = Duration::from_millis(500);
 
-/// How often an unchanged reason for waiting is logged.
+/// How often a member that waits for the bootstrap logs the reason again while it hasn't changed.
 const REMINDER_INTERVAL: Duration = Duration::from_secs(30);

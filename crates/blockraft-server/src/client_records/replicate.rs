@@ -132,8 +132,8 @@ impl ClientRecordReplicator {
 
     async fn copy(&mut self, listing: &ReferenceListing, revoked: &ReferenceListing) -> Result<(), anyhow::Error> {
         let records = listing.iter().filter_map(|(name, target)| IssuedKeyRecord::of_reference(name, target));
-        // Don't copy `admin` records. Each volume has its own `admin` credentials, and those of other members must not
-        // hide them in `client list`.
+        // Don't copy the cluster's `admin` records to the volume. Each volume has its own `admin` credentials, and
+        // `client list` must show this volume's instead of another member's.
         let records: Vec<_> = records
             .filter(|record| !record.is_admin())
             .map(|record| CopiedClientRecord { is_revoked: revoked.contains_key(&record.key.to_string()), record })

@@ -216,7 +216,8 @@ impl SettingsFollower {
         pending.holds_requests &= !is_latest;
         pending.problem = loaded.as_ref().err().cloned();
         if is_latest {
-            // Back off in proportion to the time taken, because an attempt may parse most of the list before it fails.
+            // Delay the next attempt to load the denylist in proportion to the duration of this one, because an attempt
+            // may parse most of the list before it fails.
             pending.due = Instant::now() + took.saturating_mul(4).clamp(RETRY_DELAY_MIN, RETRY_DELAY_MAX);
         }
         // Unless the latest version was loaded, the list stays pending, and its appended rules stay in force in
@@ -315,8 +316,8 @@ impl SettingsFollower {
             self.unreadable = problems;
             self.apply_settings(SettingsCache { changed: found.changed.0, values }, None).await;
         } else if core::mem::take(&mut self.is_check_due) {
-            // No request is waiting now, so check the stored values. The next pass reports a damaged value, which a new
-            // member couldn't read.
+            // No request is waiting now, so check that the setting values in the catalog are readable, as a new member
+            // would need them. If one is damaged, the loop's next pass rereads the settings and reports it.
             for (key, runs) in core::mem::take(&mut self.runs) {
                 let (pages, unread) = mpsc::channel(1);
                 drop(unread);
@@ -502,7 +503,8 @@ fn length(runs: &[SettingChunkId]) -> usize {
     runs.iter().map(|run| run.bytes).fold(0, usize::saturating_add)
 }
 
-/// How long a member waits for a block of a list before it uses its own copy.
+/// How long a member waits for a block of a large denylist before it falls back to the copy of the list in its data
+/// directory.
 const BLOCK_TIME_WITH_COPY: Duration = Duration::from_secs(5);
 
 const RETRY_DELAY_MIN: Duration = Duration::from_secs(2);

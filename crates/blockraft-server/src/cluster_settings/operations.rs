@@ -280,7 +280,8 @@ pub(crate) fn valid<'a>(key: &str, value: &'a str) -> Result<&'a str, ClusterSet
     checked(key, value).map_err(ClusterSettingError::Invalid)
 }
 
-/// Replaces [`FILE_RULE`] while a value is validated. It has the same length, so that the size limit is exact.
+/// An ordinary denylist rule that stands in for [`FILE_RULE`] while a denylist is validated. Both have the same length,
+/// so that the check of the size limit is exact.
 const PLAIN_RULE: &str = "/ipns/placeholder-for-the-rules-of-the-file.invalid/";
 
 const _: () = assert!(PLAIN_RULE.len() == FILE_RULE.len());

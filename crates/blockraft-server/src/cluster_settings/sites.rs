@@ -17,7 +17,8 @@ pub(super) async fn keep_sites(node: Node, mut hosts: watch::Receiver<Arc<Virtua
     loop {
         let sites: BTreeSet<Label> =
             hosts.borrow_and_update().sites().filter_map(|(_, name)| Label::new(name).ok()).collect();
-        // A member without sites only cleans up old records, so its retry can wait.
+        // The pause before a retry if recording the sites fails. A member without sites only cleans up old records, so
+        // it waits the full period.
         let mut rest = if sites.is_empty() { PERIOD } else { FAILURE_REST };
         match Box::pin(node.serve_sites(&sites)).await {
             Ok(()) => rest = PERIOD,

@@ -25,8 +25,8 @@ pub(crate) struct LoggedAction<'a>(pub(crate) &'static str, pub(crate) AuditPoli
 pub(crate) enum AuditPolicy {
     Yes,
     No,
-    /// Audited, unless the request is a GC page that removes nothing, or a step that doesn't change the value of a
-    /// setting.
+    /// The request is audited, unless it is a GC page that removes nothing, or a step that doesn't change the value of
+    /// a cluster setting.
     UnlessIdle,
 }
 

@@ -209,7 +209,8 @@ fn fitting_bytes(lengths: &[usize]) -> usize {
 }
 
 async fn stat(served: &ServedNode, multihashes: &[Multihash], consistency: NodeConsistency) -> OperationOutcome {
-    // A single block may be served locally without a read index. Several blocks must be read at the same position.
+    // A stat of a single block may be served locally, without Raft's ReadIndex. Several blocks must all be looked up at
+    // the same log position.
     let rows = match multihashes {
         [multihash] => served
             .node
@@ -274,7 +275,8 @@ fn check_lengths(limits: BlockLimits, blocks: &[UnverifiedBlock]) -> Result<(), 
 /// Verifies the received blocks against their multihashes. One mismatch refuses the whole request.
 async fn verified(served: &ServedNode, blocks: Vec<UnverifiedBlock>) -> Result<Vec<Block>, Refusal> {
     let said = blocks.into_iter().map(|UnverifiedBlock { multihash, bytes }| (multihash, bytes)).collect();
-    // If no result arrives, the runtime is shutting down, and nothing was done.
+    // The refusal for the case that the verifier returns no result: the runtime is then shutting down, and no block was
+    // stored.
     let stopping = Refusal::RetryElsewhere { reason: RetryElsewhereReason::Stopping, leader: None };
     let verified = served.node.verifier().verify(said).await.ok_or(stopping)?;
     let false_name = |number| Refusal::GiveUp { reason: GiveUpReason::HashMismatch { number } };
@@ -324,8 +326,8 @@ pub(crate) fn unwritten(served: &ServedNode, error: &WriteError) -> Refusal {
         },
         WriteError::Stopping => elsewhere(served, RetryElsewhereReason::Stopping),
         WriteError::SessionExpired => Refusal::GiveUp { reason: GiveUpReason::SessionExpired },
-        // The protocol has no separate reason for a request id that is already used, and the remedy is the same:
-        // another session.
+        // Report a request id that is already used as an expired session. The protocol has no separate reason for it,
+        // and the client's remedy is the same: to open a new session.
         WriteError::RequestIdTaken { outcome } => {
             warn!(?outcome, "refused_taken_turn");
             Refusal::GiveUp { reason: GiveUpReason::SessionExpired }

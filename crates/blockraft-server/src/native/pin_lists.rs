@@ -122,7 +122,7 @@ pub(crate) const fn told_id(catalog::PinId { opened, number }: catalog::PinId) -
 /// KiB.
 const COVER_PAGE: usize = 20;
 
-/// The maximum number of pages of the catalog that one request reads.
+/// The maximum number of pages of the catalog's pin list that one listing request reads.
 const PIN_SCANS_MAX: usize = 50;
 
 /// The maximum number of unnamed pins that one root block can have in a listing: a direct and a recursive one for each

@@ -50,7 +50,7 @@ impl CustomStoresRecord {
         Ok(Some(record))
     }
 
-    /// Records that the stores hold the state of a node.
+    /// Records in the file `custom-parts` that a node has successfully started with these custom stores.
     pub(crate) fn mark_used(self, directory: &DataDir) -> Result<(), ServerError> {
         if self.used { Ok(()) } else { Self { used: true, ..self }.write(directory) }
     }

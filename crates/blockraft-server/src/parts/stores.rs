@@ -52,7 +52,8 @@ pub(crate) struct StoreLimits {
 }
 
 impl StoreLimits {
-    /// The free space that the default block store leaves on its disk.
+    /// The number of bytes that the default block store leaves free on its disk: the configured reserve, or the store's
+    /// default.
     pub(crate) fn reserve_or_default(self) -> u64 {
         self.reserve_bytes.unwrap_or_else(|| SegmentOptions::default().reserve_bytes)
     }

@@ -12,7 +12,7 @@ use blockraft_node::{Consistency, Node, ReadError};
 use blockraft_types::{LogIndex, NodeId};
 use tokio::time::{Instant, sleep};
 
-/// A claim on the rebuild permit: the node id, and a random number.
+/// A node's claim on the cluster's permit to rebuild a catalog: the node id, and a random number.
 type RebuildClaim = (u64, u64);
 
 /// Acquires the rebuild permit. Resolves when the cluster can do without this node, which must then stop.

@@ -31,7 +31,7 @@ use crate::{address_file, durable_file, recover};
 enum CatalogSource {
     /// The node's own log, which hasn't been compacted.
     Log,
-    /// The other members of this configuration.
+    /// The other members in this Raft configuration, from which the catalog is copied.
     Members(Membership),
 }
 

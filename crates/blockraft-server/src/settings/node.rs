@@ -85,21 +85,21 @@ pub enum SettingsError {
     /// The heartbeat interval and the election timeouts are incompatible.
     #[error("heartbeat_ms, election_min_ms and election_max_ms are incompatible (a server's tick is 10 ms)")]
     Times(#[from] ConfigError),
-    /// A size is out of range.
+    /// The value of a setting is out of range.
     #[error("{setting} must be {range}, not {found}")]
     OutOfRange {
         /// The key of the setting.
         setting: &'static str,
         /// The allowed range.
         range: &'static str,
-        /// The value in the settings.
+        /// The value that was given for the setting.
         found: u64,
     },
     /// An environment variable, or a value from [`ServerBuilder::set`](crate::ServerBuilder::set), is invalid.
     #[error("{message}")]
     #[non_exhaustive]
     Override {
-        /// The variable or setting, and what to correct.
+        /// The error message, which names the variable or setting and says what to correct.
         message: String,
     },
 }

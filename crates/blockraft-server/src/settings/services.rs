@@ -44,7 +44,7 @@ pub(crate) struct ServiceSettings {
     pub(crate) http_public_reads: bool,
     /// Whether anonymous clients may read the configured web sites and the shared pins, but no other content.
     pub(crate) http_public_shared: bool,
-    /// Whether other machines may do everything without TLS and tokens.
+    /// Whether clients on other machines may make any HTTP request without TLS and without a token.
     pub(crate) http_insecure: bool,
     /// Whether other machines may connect without TLS. They still need tokens.
     pub(crate) http_allow_plaintext: bool,
@@ -52,7 +52,7 @@ pub(crate) struct ServiceSettings {
     pub(crate) http_tokens_on_loopback: bool,
     /// The proxies that are trusted to report their clients' IP addresses.
     pub(crate) http_trusted_proxies: Vec<TrustedProxy>,
-    /// How long an idle connection stays open, if the setting was given.
+    /// How long an idle HTTP connection stays open; `None` if the setting wasn't given.
     pub(crate) http_idle_timeout: Option<Duration>,
     /// The list of content that the gateway, the RPC and the swarm refuse.
     pub(crate) http_denylist: Option<PathBuf>,

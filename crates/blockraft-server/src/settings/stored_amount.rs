@@ -30,7 +30,7 @@ fn seconds(mut text: &str) -> Option<u128> {
         let (number, rest) = split(text);
         let (unit, rest) = rest.split_at(rest.find(|c: char| !c.is_alphabetic()).unwrap_or(rest.len()));
         let nanoseconds = match unit.to_ascii_lowercase().as_str() {
-            // A bare `M` is ambiguous, because it may mean months.
+            // Reject an upper-case `M` as the first unit, because it may mean months or minutes.
             _ if unit == "M" && sum.is_none() => return None,
             "ns" => 1,
             "us" | "\u{b5}s" | "\u{3bc}s" => 1_000,

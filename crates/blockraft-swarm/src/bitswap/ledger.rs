@@ -40,7 +40,7 @@ type QueuePosition = (Instant, u64);
 pub(crate) struct Want {
     pub(crate) wants_block: bool,
     pub(crate) wants_absence: bool,
-    /// How many lookups of the block have found nothing.
+    /// How many times this node has looked for the wanted block in its store without finding it.
     misses: u32,
 }
 
@@ -135,7 +135,8 @@ impl LedgerState {
         Some(want)
     }
 
-    /// Drops a deferred want to make space for a new one.
+    /// If the ledger is full, makes space for a new want by dropping the want that is due last, unless that want is due
+    /// already.
     fn make_space(&mut self, now: Instant) {
         if self.wants.len() >= WANTS_MAX
             && let Some(last) = self.queue.last_entry().filter(|last| now < last.key().0)

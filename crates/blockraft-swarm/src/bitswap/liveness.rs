@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep_until};
 pub(crate) struct SenderLiveness {
     /// When bytes last arrived from the peer, on any stream.
     heard: Mutex<Instant>,
-    /// When a wanted block last arrived.
+    /// When this sender last delivered a block that this node wanted.
     pub(crate) delivered: Mutex<Instant>,
     /// The number of messages with blocks that are arriving, or waiting for memory in this node.
     pub(crate) arriving: AtomicUsize,

@@ -20,7 +20,7 @@ pub(crate) struct BitswapMessage {
 pub(crate) struct Wantlist {
     #[prost(message, repeated, tag = "1")]
     pub(crate) entries: Vec<WantlistEntry>,
-    /// Whether the entries replace all earlier wants.
+    /// Whether this is the sender's full wantlist, which replaces all its earlier wants, rather than an update.
     #[prost(bool, tag = "2")]
     pub(crate) is_full: bool,
 }

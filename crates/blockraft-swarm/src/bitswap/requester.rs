@@ -14,7 +14,7 @@ use crate::bitswap::wants::{ReceivedBlock, WantReply, WantType};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum FetchFailure {
     Absent,
-    /// The source failed, and can't be used for now.
+    /// The source of blocks failed with this message, and can't be used for now.
     Failed(String),
 }
 

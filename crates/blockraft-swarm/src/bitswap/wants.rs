@@ -25,7 +25,7 @@ struct WantsState {
     /// The blocks whose want or cancel is yet to be sent, in order. A want is sent if the block has waiters at that
     /// moment, and otherwise a cancel.
     unsent: Vec<Cid>,
-    /// Whether the peer may have lost the wants that were sent.
+    /// Whether the peer may have lost the wants that this node sent it, so that they must be sent again.
     is_lost: bool,
     next_id: u64,
     /// The highest id among the waiters that have received their block.

@@ -17,7 +17,7 @@ use crate::dht::space::{DhtContact, KeyspacePoint, REPLICAS, by_distance, point_
 pub(crate) struct KeyspaceMap {
     /// The start of each cell that no lookup has covered yet, sorted.
     unexplored: Vec<KeyspacePoint>,
-    /// The keys of `peers`, sorted.
+    /// The key space points of all entries in `peers`, sorted.
     points: Vec<KeyspacePoint>,
     peers: HashMap<KeyspacePoint, (DhtContact, PeerStatus)>,
     begun: Instant,
@@ -26,11 +26,11 @@ pub(crate) struct KeyspaceMap {
 /// The status of a peer. It only ever changes to a later variant, which guarantees that a sweep terminates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum PeerStatus {
-    /// The peer was late or failed in a lookup.
+    /// During a lookup, the peer didn't respond in time, or the request to it failed.
     Unheard,
     /// The peer responded. Only such peers count as replicas.
     Live,
-    /// The peer was late in accepting records, or failed to.
+    /// The peer didn't accept this node's provider records in time, or failed to accept them.
     Lagging,
 }
 

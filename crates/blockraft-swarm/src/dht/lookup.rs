@@ -37,14 +37,14 @@ struct LookupCandidate {
     asked: Option<Instant>,
     /// The number of requests to this peer that are in flight.
     open: usize,
-    /// How many times responses have added addresses for this peer.
+    /// How many times the responses of other peers have supplied new addresses for this peer.
     corrections: usize,
     has_responded: bool,
 }
 
 pub(crate) enum LookupAction {
     Ask(DhtContact),
-    /// Wait until a result arrives, or until this deadline.
+    /// Wait until a queried peer responds or fails, or until this deadline.
     Wait(Instant),
     End,
 }
@@ -171,8 +171,8 @@ impl DhtLookup {
         }
     }
 
-    /// How long to wait for a peer; `None` before the first response. The timeout is longer while only a fast minority
-    /// has responded.
+    /// How long the lookup waits for a peer's response; `None` until any peer has responded. The timeout is longer
+    /// while fewer peers have responded than are still awaited.
     fn response_timeout(&self, table: &RoutingTable) -> Option<Duration> {
         let median = *self.times.get(self.times.len() / 2)?;
         let open = self.candidates.values().filter(|peer| peer.open > 0 && !peer.has_responded);

@@ -210,7 +210,8 @@ const REPEATED_LOOKUPS_MAX: usize = 2;
 
 const REGION_KEYS_MAX: usize = 1_024;
 
-/// The initial number of records between two acknowledgements. The number then adapts to the speed of the link.
+/// The number of provider records that are sent to a peer before waiting for its first acknowledgement. Later bursts
+/// adapt to the speed of the link.
 const FIRST_BURST: usize = 32;
 
 const BURST_MAX: usize = 512;

@@ -24,9 +24,9 @@ pub(crate) struct KeyRecord {
 #[derive(Clone, Debug)]
 pub(crate) struct StoredKeyRecord {
     pub(crate) record: KeyRecord,
-    /// The record that this one replaced.
+    /// The key's record before its last change, if it had one.
     pub(crate) previous: Option<KeyRecord>,
-    /// The log index of the last change.
+    /// The log index at which the key's record last changed.
     pub(crate) index: u64,
 }
 

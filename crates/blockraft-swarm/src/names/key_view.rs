@@ -58,7 +58,8 @@ impl IpnsKeyView {
         let own_name = own.filter(|_| is_taken).map_or_else(|| own_name.to_owned(), |id| second_name(own_name, *id));
         let own = own.map(|id| (own_name.as_str(), id));
         let is_unrecorded = |id| self.record(id).is_none_or(|record| record.is_deleted && self.published.contains(id));
-        // The last entry wins, so a key in the files `site` and `site.bak` is recorded as `site`.
+        // If several files hold the same key, the last one in this iterator gives the record its name. The order is
+        // reversed so that a key in the files `site` and `site.bak` is recorded as `site`.
         let all = own.into_iter().chain(self.shared().rev().map(|(name, id)| (name.as_str(), id)));
         all.filter(|(_, id)| is_unrecorded(*id)).map(|(name, id)| (*id, KeyRecord::live(name))).collect()
     }

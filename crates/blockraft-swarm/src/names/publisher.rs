@@ -62,7 +62,8 @@ impl NamePublisher {
         self.keys.with(move |keys| keys.get(&name)).await
     }
 
-    /// Describes a key that was just stored or renamed.
+    /// Builds the response for a key that was just stored or renamed: its name, its id and the reference that it
+    /// publishes.
     pub(crate) async fn stored(&self, name: &str, id: PeerId) -> Result<SwarmKey, SwarmError> {
         let bound = IndexedNameBinding::read(&self.node, id, Consistency::Local).await?;
         Ok(describe(Some(name), id, bound.map(|bound| bound.binding.reference)))
@@ -131,7 +132,8 @@ impl NamePublisher {
             return Ok(());
         }
         match timeout(FIRST_RECORD_TIMEOUT, select_ok(puts)).await.map_err(|_| Unreachable.because(TOO_SLOW))? {
-            // The binding is already stored, so the error must not look like a refusal.
+            // Report `Off` as `Unreachable`: the IPNS name is already bound to its reference in the catalog, so the
+            // caller must not conclude that nothing was changed.
             Err(error) if error.kind == Off => Err(Unreachable.because(error.message)),
             stored => stored.map(drop),
         }

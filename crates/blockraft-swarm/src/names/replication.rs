@@ -118,7 +118,8 @@ impl IpnsKeyReplication {
         )))
     }
 
-    /// Replaces the key `self`. The former key stays, and is replicated like any other.
+    /// Replaces this node's peer key, `self`. The former peer key is kept under another name, and is replicated like
+    /// any other key.
     pub(crate) async fn set_own(&self, bytes: Vec<u8>) -> Result<PeerId, SwarmError> {
         let _lock = self.lock.lock().await;
         let view = self.update_files(Consistency::Linearizable).await?;
@@ -147,8 +148,8 @@ impl IpnsKeyReplication {
             (Err(error), None) if error.kind == Absent => {
                 let is_meant = |id, record: &KeyRecord| record.name == name || second_name(&record.name, id) == name;
                 let found = view.tombstones().into_iter().find(|(id, stored)| is_meant(*id, &stored.record));
-                // The tombstone of an earlier key with this name doesn't count if a later key with the name is missing
-                // here.
+                // A tombstone with this name means that the key was already removed. That doesn't apply if the cluster
+                // has a newer key with the same name, which this node lacks.
                 return found.map(|(id, _)| id).filter(|_| view.lacking_named(name).is_none()).ok_or(error);
             }
             (id, _) => id?,
@@ -182,7 +183,7 @@ impl IpnsKeyReplication {
         Ok(id)
     }
 
-    /// Renames a key in the cluster. Like a removal, it also succeeds if that was done through another member.
+    /// Renames a key in the cluster. Succeeds too if the same rename was already made through another member.
     pub(crate) async fn rename(&self, old: &str, new: &str) -> Result<PeerId, SwarmError> {
         let lock = self.lock.lock().await;
         let old = not_own(old)?;
@@ -229,7 +230,8 @@ impl IpnsKeyReplication {
         Ok(self.update_files(Consistency::Local).await.unwrap_or(view))
     }
 
-    /// Replicates a key that was just published, if it has no live record yet. That is usual only for `self`.
+    /// Replicates a key that was just published, if the catalog has no record of the key, or only a tombstone. That
+    /// normally happens only for the key `self`.
     pub(crate) async fn published(&self, id: PeerId) {
         let record = KeyRecord::read(&self.node, id, Consistency::Local).await;
         if record.is_ok_and(|record| record.is_none_or(|record| record.is_deleted)) {
@@ -306,7 +308,7 @@ impl IpnsKeyReplication {
 
 /// The background task that replicates the keys.
 impl IpnsKeyReplication {
-    /// Keeps the files up to date, and responds to the other members.
+    /// Keeps this node's key files in sync with the catalog, and responds to the other members' requests for keys.
     pub(crate) async fn run(self: Arc<Self>, requests: mpsc::Receiver<(KeyRequestSender, KeyRequest)>) {
         let requests = stream::unfold(requests, |mut requests| async { Some((requests.recv().await?, requests)) });
         let serving =
@@ -460,7 +462,8 @@ impl IpnsKeyReplication {
         let _lock = self.lock.lock().await;
         let record = KeyRecord::read(&self.node, id, Consistency::Local).await?;
         let Some(KeyRecord { name, is_deleted: false }) = record else { return Ok(()) };
-        // The file with this name may belong to a key that was just renamed or deleted.
+        // If a key file already has this name, sync the files with the catalog first: the file may belong to a key that
+        // was just renamed or deleted.
         if self.keys.with(KeyStore::ids).await?.contains_key(&name) {
             self.update_files(Consistency::Local).await?;
         }

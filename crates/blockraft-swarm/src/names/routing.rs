@@ -75,7 +75,8 @@ impl IpnsRecordRouting {
     }
 }
 
-/// The best record from concurrent lookups. If none finds a record, any failure is returned.
+/// Returns the best IPNS record that the concurrent `lookups` find. If none finds a record and some have failed,
+/// returns the last failure.
 pub(crate) async fn best_of(
     mut lookups: FuturesUnordered<impl Future<Output = Result<Vec<SignedRecord>, SwarmError>>>,
 ) -> Result<Option<SignedRecord>, SwarmError> {

@@ -26,7 +26,7 @@ pub(super) struct PeerSupplier {
     /// Locked while the peer is being dialled. Stores the last dial failure, which is returned to every caller that
     /// waited for that dial.
     dialling: tokio::sync::Mutex<Option<(Instant, FetchFailure)>>,
-    /// Whether the last block came over a connection that the peer had dialled.
+    /// Whether the most recent block from this peer arrived over a connection that the peer had dialled.
     has_dialled_in: Mutex<bool>,
 }
 
@@ -105,7 +105,8 @@ impl BlockSupplier for PeerSupplier {
         Ok(received)
     }
 
-    /// Resolves when the disconnected peer connects again. A client behind NAT can't be dialled, so it has to dial in.
+    /// Resolves when the disconnected peer connects again. A client behind NAT can't be dialled, so it has to dial this
+    /// node.
     async fn returned(&self) {
         if self.candidates.host.exchange.peer(self.id).is_some() {
             pending::<()>().await;
@@ -121,7 +122,7 @@ const LEFT: &str = "has disconnected; run `ipfs swarm connect` there";
 /// connection.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(20);
 
-/// How long the known addresses are tried before the routers are asked for others.
+/// How long a peer's known addresses are tried before the routers are asked for other addresses of the peer.
 const ROUTERS_AFTER: Duration = Duration::from_secs(1);
 
 const WANTS_MAX: usize = 128;

@@ -18,7 +18,7 @@ use crate::supplier::BlockSupplier;
 pub(crate) struct FetchDispatcher {
     pub(super) schedule: Mutex<FetchSchedule>,
     changed: Notify,
-    /// The blocks for which more suppliers are needed.
+    /// Publishes the CIDs of the blocks for which the fetch should search for more suppliers.
     pub(crate) unsupplied: watch::Sender<Vec<Cid>>,
 }
 

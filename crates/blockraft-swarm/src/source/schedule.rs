@@ -42,7 +42,7 @@ pub(crate) enum SupplierRetention {
     Passing,
 }
 
-/// A block request, or with [`WantType::Presence`] a probe.
+/// A request to a supplier: for a block, or with [`WantType::Presence`] a probe that asks whether the supplier has it.
 #[derive(Debug)]
 pub(super) struct SupplierRequest {
     need: NeededBlockId,
@@ -66,12 +66,12 @@ struct NeededBlock {
     ended: CancellationToken,
     begun: Instant,
     sought_since: Option<Instant>,
-    /// The requests in flight, the oldest first.
+    /// The requests in flight for this block, oldest first: each with its supplier, its kind and the time it was sent.
     open: Vec<(SupplierId, WantType, Instant)>,
     misses: BTreeMap<SupplierId, Backoff>,
 }
 
-/// A supplier within one fetch.
+/// The state that one fetch keeps about one of its suppliers.
 #[derive(Debug)]
 struct SupplierEntry {
     id: String,
@@ -261,7 +261,8 @@ impl FetchSchedule {
         None
     }
 
-    /// Whether a block request may soon be late enough to be repeated at another supplier.
+    /// Whether several suppliers are delivering and one of them has a request in flight. Such a request may soon be
+    /// late enough to be repeated at another supplier.
     pub(super) fn is_racing(&self) -> bool {
         let delivering = self.lanes.values().filter(|lane| lane.state == SupplierState::Delivering);
         delivering.count() > 1 && self.lanes.values().any(|lane| lane.rate.is_busy())
@@ -437,7 +438,7 @@ pub(super) const NO_RESPONSE: &str = "no response yet";
 
 const HEAD_START: Duration = Duration::from_secs(1);
 
-/// Once a block has taken this long, the fetch searches for faster suppliers.
+/// Once a fetch has waited this long for one block, it searches for faster suppliers.
 const SLOW_AFTER: Duration = Duration::from_secs(10);
 
 /// The extra delay before a block request counts as late, to allow for network jitter.

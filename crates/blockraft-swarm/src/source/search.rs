@@ -171,7 +171,8 @@ impl SupplierSearch {
                 Some(router) => (self.ask_router(router, cid).await, 1),
                 None => self.ask_dht(cid).await,
             };
-            // Keeping the permit for a while limits the request rate of all stuck fetches together.
+            // Release the permit of a repeated lookup only after a pause. This limits the combined request rate of all
+            // stuck fetches.
             if phase == LookupPhase::Later {
                 self.candidates.host.tasks.spawn(async move {
                     sleep(REST_PER_RESPONSE * responses).await;

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 pub(super) struct SupplierRate {
     /// The shortest time from a request to the arrival of its block.
     latency: Duration,
-    /// The time that each queued request adds, as a moving average.
+    /// The delay that each request in flight adds to the supplier's response time, as a moving average.
     gap: Duration,
     /// The earliest time at which the supplier's next block could be expected to arrive.
     due: Instant,
@@ -38,7 +38,8 @@ impl SupplierRate {
         self.latency + self.gap.max(late) * (self.in_flight + 1)
     }
 
-    /// Records that a probe delivered its block, which takes up to two round trips.
+    /// Updates the latency estimate after a probe has delivered its block. That takes up to two round trips, so only
+    /// half of `took` counts.
     pub(super) fn probed(&mut self, took: Duration) {
         self.latency = self.latency.min(took / 2);
     }
@@ -65,19 +66,20 @@ impl SupplierRate {
         }
     }
 
-    /// Records that another supplier delivered a requested block first.
+    /// Records that a block requested from this supplier arrived from another supplier first, and shrinks the request
+    /// window.
     pub(super) fn overtaken(&mut self, now: Instant) {
         self.gap = self.gap.max(now - self.due);
         self.narrow();
     }
 
-    /// Shrinks the window to one block after a failure. Kubo sends several blocks concurrently, and on a very slow link
-    /// aborts all of them before one is complete.
+    /// Shrinks the request window to one block after a failure. Kubo sends several blocks concurrently, and on a very
+    /// slow link aborts all of them before one is complete.
     pub(super) const fn failed(&mut self) {
         self.window = 1;
     }
 
-    /// Shrinks the window by an eighth, which leaves a window below eight unchanged.
+    /// Shrinks the request window by an eighth, rounded down, so a window of fewer than eight blocks is unchanged.
     const fn narrow(&mut self) {
         self.window -= self.window / 8;
     }

@@ -1,4 +1,4 @@
-//! The incoming connections that are in their handshake.
+//! Tracks and limits the incoming connections that haven't finished their handshake.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv6Addr};
@@ -11,8 +11,8 @@ use tokio::sync::oneshot;
 pub(crate) struct PendingHandshakes(Vec<(Option<IpAddr>, oneshot::Sender<()>)>);
 
 impl PendingHandshakes {
-    /// Admits a handshake, and returns a receiver that resolves if the handshake is evicted. At the limit, the source
-    /// with the most handshakes loses its oldest.
+    /// Admits a handshake, and returns a receiver that resolves if the handshake is evicted. If too many handshakes are
+    /// pending, evicts the oldest one of the source address that has the most.
     pub(crate) fn admit(&mut self, ip: Option<IpAddr>) -> oneshot::Receiver<()> {
         self.0.retain(|(_, evict)| !evict.is_closed());
         if self.0.len() >= ARRIVALS_MAX {

@@ -1,4 +1,4 @@
-//! The byte streams below Noise.
+//! The byte streams on top of which a connection's Noise encryption runs.
 
 use core::pin::Pin;
 use core::task::{Context, Poll, ready};

@@ -59,7 +59,7 @@ pub(crate) struct ApplyResult {
 }
 
 impl<'a> ApplyContext<'a> {
-    /// Applies an entry. The body is decoded here unless the caller passes `decoded`.
+    /// Applies a log entry. Decodes the entry's body, unless the caller passes its commands in `decoded`.
     pub(crate) fn apply(&mut self, entry: &Entry, decoded: Option<Vec<Request>>) -> Result<AppliedEntry, ApplyError> {
         let position = entry.head.position;
         let applied = self.state.position;

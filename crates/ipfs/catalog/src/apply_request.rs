@@ -23,7 +23,7 @@ pub(crate) struct RequestCommandContext<'run, 'view> {
     pub(crate) pins: PinRules<'run, 'view>,
     pub(crate) imports: &'run mut ImportTableOverlay<'view>,
     pub(crate) position: Position,
-    /// The index of the command within its entry.
+    /// The index of the command within the batch of its log entry.
     pub(crate) number: u32,
     pub(crate) request_id: Option<RequestId>,
 }

@@ -63,7 +63,7 @@ pub enum OpenError {
     /// group.
     #[error("the stored catalog belongs to another log, which began with {found:?} and not with {expected:?}")]
     Foreign {
-        /// The chain digest at the start of the log of this catalog.
+        /// The chain digest at the start of the log from which the stored catalog was built.
         found: ChainDigest,
         /// The chain digest at the start of the caller's log.
         expected: ChainDigest,
@@ -79,7 +79,7 @@ pub enum OpenError {
     /// The table has block records but no state record, so the state record must have been removed.
     #[error("the catalog's table contains entries but no state record")]
     StateMissing,
-    /// The old state, replaced by a snapshot, can't be removed.
+    /// The records of the catalog state that a snapshot has replaced can't be deleted.
     #[error("deleting the state that a snapshot replaced")]
     Replaced {
         /// The reason.
@@ -341,8 +341,8 @@ impl<T: Table> Catalog<T> {
         Ok(applied)
     }
 
-    /// Applies the entries up to the first that begins an audit or exceeds [`CACHED_MAX`], and appends their results to
-    /// `applied`.
+    /// Applies entries as one write batch, and appends their results to `applied`. Stops after the first entry that
+    /// begins an audit, or that takes the number of cached records above [`CACHED_MAX`].
     fn apply_batch(
         &mut self,
         mut entries: &[Entry],

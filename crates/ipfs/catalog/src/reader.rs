@@ -54,7 +54,7 @@ pub struct BlockRowPage {
     pub next: Option<Multihash>,
 }
 
-/// Whether a recursive pin would find all blocks and links.
+/// Whether the catalog has all the blocks and links that a recursive pin of a root would need.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DagCompleteness {
     /// No block and no links are missing.

@@ -75,7 +75,7 @@ pub async fn add_file(
     add_file_with(sink, file, profile.into(), Metadata::NONE).await
 }
 
-/// As [`add_file`], with more options, and a mode and a modification time for the root.
+/// As [`add_file`], but takes the full `UnixFsOptions`, and a mode and a modification time to store in the file's root.
 ///
 /// # Errors
 ///

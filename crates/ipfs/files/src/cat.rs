@@ -132,7 +132,8 @@ impl<'a, A: BlockAccess + Clone + 'a> CatState<'a, A> {
         self.held.resize(kept);
         match next {
             Ok(Some(cids)) => {
-                // Read-ahead starts only once bytes are ready, so that it doesn't delay the first bytes.
+                // Announce the upcoming blocks for read-ahead only once some bytes are ready for the caller, so that
+                // read-ahead doesn't delay the file's first bytes.
                 if !self.ready.is_empty() && self.read_rate == ConsumerReadRate::Fast {
                     self.announce(&cids);
                 }
@@ -213,14 +214,14 @@ async fn fetch_sized<A: BlockAccess>(access: &A, cids: &[Cid]) -> Result<(Vec<Bl
     Ok((blocks, bytes))
 }
 
-/// A dag-pb node that covers more file bytes than this isn't a leaf. A reader never waits for more memory than this,
-/// whatever size a parent declares.
+/// The maximum assumed size of a leaf block, in bytes. A dag-pb node that covers more file bytes is treated as an inner
+/// node. A reader never waits for more memory than this, whatever size a parent declares.
 const LEAF_BYTES_MAX: usize = 2 << 20;
 
 /// The upper limit for a block's estimated size. No node accepts larger blocks.
 const BLOCK_BYTES_MAX: u64 = 64 << 20;
 
-/// The approximate size of the largest inner node in the usual layouts.
+/// The estimated size in bytes of an inner node of a file's DAG: about that of the largest one in the usual layouts.
 const BRANCH_BYTES: usize = 64 << 10;
 
 /// The maximum number of blocks fetched in one request.

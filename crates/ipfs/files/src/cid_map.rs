@@ -10,7 +10,8 @@ use blockraft_blocks::{Block, Cid, HashCode};
 use crate::memory_budget::{MemoryBudget, MemoryReservation};
 use crate::spill_file::SpillFile;
 
-/// A map from CIDs to numbers. It takes only spare memory from its budget, and never waits for it.
+/// A map from CIDs to numbers. It never waits for memory: entries for which the memory budget has no spare capacity are
+/// stored on disk.
 #[derive(Debug)]
 pub struct CidMap {
     first: BTreeMap<CidKey, u64>,
@@ -149,13 +150,14 @@ const SLOT_BYTES: usize = KEY_BYTES + size_of::<u64>();
 const BUCKET_SLOTS: u64 = 8;
 const BUCKET_BYTES: usize = BUCKET_SLOTS as usize * SLOT_BYTES;
 
-/// Each table has this many times as many slots as the previous one.
+/// Each new on-disk table has this many times as many slots as the previous one.
 const GROWTH: u64 = 4;
 
 /// The approximate memory of one in-memory entry in bytes, including `BTreeMap` overhead.
 const ENTRY_BYTES: usize = 64;
 
-/// The number of entries that stay in memory even if the budget is used up, and the maximum number in memory.
+/// The number of map entries that stay in memory even if the memory budget is used up. With spare memory, up to
+/// `ENTRIES_MAX` do.
 const ENTRIES_MIN: usize = 1 << 10;
 const ENTRIES_MAX: usize = 1 << 18;
 

@@ -10,7 +10,7 @@ use tokio::sync::{Semaphore, oneshot};
 
 use crate::offload::{SHORT_BYTES_MAX, offload, runtime};
 
-/// Runs `work`, which decodes or encodes `cost` bytes: on the calling thread if they are few, and otherwise on a
+/// Runs `work`, which decodes or encodes `cost` bytes: on the calling thread if `cost` is small, and otherwise on a
 /// blocking thread.
 ///
 /// A decoded value takes many times the memory of its block. The limit on concurrent work bounds that memory, provided
@@ -18,7 +18,8 @@ use crate::offload::{SHORT_BYTES_MAX, offload, runtime};
 pub async fn decode_offloaded<T: Send + 'static>(cost: usize, work: impl FnOnce() -> T + Send + 'static) -> T {
     let Some(runtime) = runtime().filter(|_| cost > SHORT_BYTES_MAX) else { return work() };
     let (mut sender, receiver) = oneshot::channel();
-    // Runs as a separate task, because a response whose client stalls isn't polled, and would keep its permits.
+    // Run in a separate task: if the caller is an HTTP response whose client stalls, it isn't polled, and would keep
+    // its decoding permits.
     runtime.spawn(async move {
         let permits = DECODING.acquire_many(cost.clamp(COST_MIN, COST_MAX) as u32);
         let permits = match select(pin!(permits), pin!(sender.closed())).await {

@@ -19,7 +19,7 @@ use crate::offload::{SHORT_BLOCKS_MAX, SHORT_BYTES_MAX, offload_if};
 pub(crate) struct HashQueue<T> {
     budget: &'static Semaphore,
     jobs: FuturesOrdered<BoxFuture<'static, T>>,
-    /// One read-ahead permit for each job, except perhaps the last.
+    /// The read-ahead permit of each queued job, oldest first. The newest job may not have one yet.
     permits: VecDeque<SemaphorePermit<'static>>,
     last_bytes: u32,
 }
@@ -43,7 +43,7 @@ impl<T: Send + 'static> HashQueue<T> {
         Self { budget, jobs: FuturesOrdered::new(), permits: VecDeque::new(), last_bytes: 0 }
     }
 
-    /// Adds a job. Call it at most once per [`UploadEvent::Read`].
+    /// Queues a hash job. Call it at most once per [`UploadEvent::Read`].
     pub(crate) fn push(
         &mut self,
         HashJobSize { bytes, blocks }: HashJobSize,

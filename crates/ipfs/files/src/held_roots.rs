@@ -105,8 +105,9 @@ async fn absent_below<A: BlockAccess + ?Sized>(
     }
 }
 
-/// The maximum number of blocks that are read below a root, which limits memory use.
+/// The maximum number of blocks that are read when a root's DAG is searched for missing blocks. This limits memory use.
 const SEARCHED_MAX: usize = 1 << 18;
 
-/// The maximum number of root blocks held back, which limits memory use.
+/// The maximum number of a CAR file's root blocks that are buffered until its other blocks are stored. This limits
+/// memory use.
 const ROOTS_MAX: usize = 16;

@@ -103,7 +103,8 @@ async fn read(
             }
             Err(error) => break Err(ImportError::Read(error)),
         }
-        // This list is limited in size: it holds the sections of one piece, and one section that began earlier.
+        // This list can't grow with the file: it holds only the CAR sections of one piece of input, and one section
+        // that began in an earlier piece.
         let mut sections: Vec<CarSection> = Vec::new();
         let decoded = loop {
             match decoder.next_item() {

@@ -72,7 +72,8 @@ struct BudgetState {
     /// Extra bytes allowed beyond the limit to unblock a stalled queue of waiters. Reset once usage has dropped.
     overdraft: usize,
     waiters: VecDeque<(usize, oneshot::Sender<MemoryReservation>)>,
-    /// When the queue of waiters last became non-empty or advanced.
+    /// When the queue of waiting reservations last became non-empty, or last had a reservation granted. Used to detect
+    /// a stall.
     moved: Option<Instant>,
 }
 
@@ -219,7 +220,7 @@ impl MemoryBudget {
         }
     }
 
-    /// Releases parked values, the oldest first, while memory is short.
+    /// Frees the memory of values that have waited too long for a client, oldest first, as long as memory is short.
     fn reclaim(&self) {
         let Some(state) = &self.0 else { return };
         loop {
@@ -304,7 +305,8 @@ impl BudgetState {
         self.read_ahead_max().saturating_sub(self.used)
     }
 
-    /// Whether memory is short. Half of the memory for read-ahead is kept free for fast transfers.
+    /// Whether memory is short: the memory in use exceeds half of the read-ahead limit. The other half is kept free for
+    /// fast transfers.
     fn is_short(&self) -> bool {
         self.used > self.read_ahead_max() / 2
     }
@@ -393,8 +395,8 @@ impl MemoryReservation {
         self.bytes += std::mem::take(&mut other.bytes);
     }
 
-    /// Moves `bytes` into a reservation of their own. Any shortfall in this reservation is
-    /// [charged](MemoryBudget::charge).
+    /// Moves `bytes` bytes of this reservation into a new one. If this reservation has fewer, the difference is
+    /// [charged](MemoryBudget::charge) to the budget.
     pub fn split(&mut self, bytes: usize) -> Self {
         let mut part = Self { budget: self.budget.clone(), bytes: bytes.min(self.bytes), account: self.account };
         self.bytes -= part.bytes;

@@ -39,7 +39,7 @@ pub enum MissingBlockSearchError {
     /// The store can't be queried for blocks.
     #[error(transparent)]
     Access(#[from] BlockAccessError),
-    /// A block without readable links.
+    /// A block's links can't be read.
     #[error("the links of {cid} can't be read")]
     Links {
         /// The block.
@@ -50,7 +50,7 @@ pub enum MissingBlockSearchError {
     /// The DAG has too many blocks.
     #[error("the DAG has more than {blocks_max} blocks besides raw leaves, the limit of this search")]
     TooLarge {
-        /// The limit.
+        /// The maximum number of blocks, other than raw leaves, that the search may read.
         blocks_max: usize,
     },
 }

@@ -16,7 +16,7 @@ use crate::writing::BlockSink;
 pub(crate) struct UploadReader<R> {
     input: R,
     sink: BlockSink,
-    /// The expected length of a block.
+    /// The expected length in bytes of the blocks that are made from the upload.
     block_bytes: usize,
     pending_bytes: usize,
     reservation: MemoryReservation,
@@ -63,7 +63,8 @@ impl<R: AsyncRead + Unpin> UploadReader<R> {
         Ok(piece.freeze())
     }
 
-    /// Whether the last piece was read without spare memory. Complete blocks must then be passed on at once.
+    /// Whether the memory budget had no spare memory when the last piece was read. The caller must then store its
+    /// complete blocks at once, without batching them.
     pub(crate) const fn is_throttled(&self) -> bool {
         self.is_throttled
     }
@@ -73,7 +74,7 @@ impl<R: AsyncRead + Unpin> UploadReader<R> {
         self.pending_bytes
     }
 
-    /// Hands over the reservation for `bytes` that have become complete blocks.
+    /// Splits off and returns the memory reservation for `bytes` bytes of input that have become complete blocks.
     pub(crate) fn take(&mut self, bytes: usize) -> MemoryReservation {
         let taken = self.reservation.split(bytes);
         if bytes > 0 {

@@ -28,7 +28,7 @@ pub enum DagVisitError {
     /// A block's links can't be read, or the walk exceeded one of its limits.
     #[error(transparent)]
     Walk(#[from] WalkError),
-    /// The visited blocks or the pending links of a large DAG can't be recorded.
+    /// An I/O error occurred in the temporary files that hold the visited blocks and the pending links of a large DAG.
     #[error("recording the state of the DAG traversal")]
     Record(#[source] Arc<io::Error>),
 }
@@ -281,7 +281,8 @@ impl<'a, A: BlockAccess + Clone + 'a> WalkDriver<'a, A> {
         Ok(())
     }
 
-    /// Requests the next block, and as many more as the budget can spare. `memory` is already reserved for them.
+    /// Requests the walk's next block, and as many more as the spare memory of the budget allows. `memory` is already
+    /// reserved for these blocks.
     fn ask(&mut self, mut memory: MemoryReservation) {
         let spare_blocks = self.spare() / self.block_bytes;
         for names in self.walk.wanted_up_to(spare_blocks).chunks(REQUEST_BLOCKS_MAX) {

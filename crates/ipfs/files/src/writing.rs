@@ -14,7 +14,7 @@ use tokio::sync::{Notify, mpsc};
 use crate::access::{BlockAccess, BlockAccessError};
 use crate::memory_budget::{MemoryBudget, MemoryReservation};
 
-/// The receiver of a producer's blocks; made by [`write()`].
+/// Accepts the blocks that a producer makes, and passes them on in batches to be stored. Created by [`write()`].
 #[derive(Clone, Debug)]
 pub struct BlockSink {
     batch: Arc<Mutex<PendingBlocks>>,
@@ -88,7 +88,7 @@ where
         let produced = producing.await;
         let rest = take(&batch);
         if !rest.is_empty() {
-            // If the receiver is gone, a put has failed, and that failure becomes the result.
+            // Ignore a send error: the receiver is gone only if a put has failed, and that failure is returned instead.
             let _failed = sender.send(rest).await;
         }
         Ok(produced)
@@ -154,7 +154,7 @@ impl PendingBlockReservation {
 }
 
 impl Written {
-    /// The number of blocks.
+    /// The total number of blocks, new or already present.
     #[must_use]
     pub const fn blocks(&self) -> u64 {
         self.created + self.present
@@ -212,7 +212,7 @@ const DRAINED_BYTES_MAX: usize = 64 << 10;
 /// The size in bytes at which a batch is full. Its last block may take it past this size.
 const BATCH_BYTES_MAX: usize = 1 << 20;
 
-/// A batch is full with this many blocks.
+/// The maximum number of blocks in one batch of puts.
 const BATCH_BLOCKS_MAX: usize = 256;
 
 /// The maximum number of put requests in flight.

@@ -37,7 +37,8 @@ mod authorization;
 pub(crate) mod first_token;
 mod host_check;
 
-/// The clients that may use a group of routes, in addition to local programs if the cluster has never had a token.
+/// The clients that may use a group of routes. If the cluster has never had a token, local programs may use the routes
+/// as well.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RouteAudience {
     /// All clients.
@@ -261,7 +262,8 @@ fn trusts_replica(served: &HandlerState, audience: RouteAudience, request: &Part
 impl AccessDenial {
     async fn explained(self, served: &HandlerState, request: &Parts) -> Response {
         let path = request.uri.path();
-        // Use the error format in which the route itself reports a missing quorum.
+        // If the token couldn't be checked, respond in the error format that the requested API uses for a missing
+        // quorum.
         let failure = match self {
             Self::Refused(status, text) => return refusal(status, text),
             Self::Undecided(_) if request.method.is_safe() => {

@@ -11,7 +11,8 @@ use thiserror::Error;
 /// The options that `add` uses when a request omits them. By default they match a fresh Kubo installation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AddDefaults {
-    /// All options except the CID version and the kind of leaves, which depend on other options unless they are set.
+    /// The default UnixFS options. The CID version and the leaf format aren't taken from here, because they depend on
+    /// other options unless they are set explicitly.
     pub(crate) recipe: UnixFsOptions,
     pub(crate) cid_version: Option<CidVersion>,
     pub(crate) raw_leaves: Option<bool>,
@@ -77,7 +78,7 @@ impl AddDefaults {
             ("unixfsdirectorymaxlinks", _) => recipe.set_directory_links(number()?),
             ("unixfshamtdirectorymaxfanout", _) => recipe.set_shard_fanout(number()?)?,
             ("unixfshamtdirectorysizethreshold", _) => {
-                // In Kubo, 0 turns the threshold off.
+                // As in Kubo, a threshold of 0 means that a directory is never sharded because of its size.
                 let bytes = usize::try_from(size::parse(text)?).ok().filter(|bytes| *bytes > 0);
                 recipe.profile.directory_bytes_max = bytes.unwrap_or(usize::MAX);
             }

@@ -86,8 +86,9 @@ struct ArchiveWriter<A, C> {
     /// The path segments from the root to the current entry.
     names: Vec<Bytes>,
     file: Option<ArchiveFile>,
-    /// An archive may not have both symbolic links and names with `../`. Such a name could create a directory at the
-    /// path of a link, and its entries would be extracted to the link's target.
+    /// Whether the archive has a symbolic link so far. An archive may not have both symbolic links and names with
+    /// `../`. Such a name could create a directory at the path of a link, and its entries would be extracted to the
+    /// link's target.
     has_link: bool,
     has_climb: bool,
 }
@@ -167,7 +168,8 @@ where
             path.push(b'/');
             path.extend_from_slice(rest);
         }
-        // Names with `../` count with their full length, so that the limit also restricts the depth.
+        // Also limit the summed length of the names, in which `../` counts at its full length although it shortens
+        // `path`. The path length limit thus restricts the depth too.
         let names: usize = self.names.iter().rev().skip(1).map(|name| name.len() + 1).sum();
         if path.len().max(names) > PATH_BYTES_MAX {
             return Err(ArchiveError::LongPath);

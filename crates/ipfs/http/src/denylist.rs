@@ -61,7 +61,7 @@ pub struct Denylist {
     beginnings: RuleTable<Box<[u8]>>,
     /// Hashed rules, by the hash given in the list.
     hashed: RuleTable<()>,
-    /// The hash functions of `hashed`.
+    /// The hash functions that the rules in `hashed` use.
     functions: BTreeSet<HashCode>,
     /// The denial reason of each rule, by rule number; `None` for an exception.
     reasons: Vec<Option<DenialReason>>,

@@ -79,8 +79,8 @@ async fn deploy(
     Ok(answer(StatusCode::OK, &body))
 }
 
-/// Checks that the caller may move the reference. The catalog checks this too, but only after the pin is added. Also,
-/// an error must not reveal the CID of another owner's reference.
+/// Checks that the caller may update the reference `name`. The catalog checks this too, but only after the deployment
+/// has added its pin. Checking first also keeps later errors from revealing the CID of another owner's reference.
 async fn check_right(node: &Node, caller: &Caller, name: &Label) -> Result<(), RpcError> {
     if ReservedReferenceKind::covers(name.as_str()) {
         return Err(RpcError::forbidden("names that begin with blockraft/ are reserved"));
@@ -103,7 +103,7 @@ async fn check_right(node: &Node, caller: &Caller, name: &Label) -> Result<(), R
 /// The CID that the reference must currently point to for the update to succeed.
 enum ExpectedCid {
     Anything,
-    /// `None` if the reference must not exist.
+    /// The reference must point to this CID; with `None`, it must not exist.
     Exactly(Option<Cid>),
 }
 

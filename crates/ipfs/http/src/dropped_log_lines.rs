@@ -11,5 +11,5 @@ pub(crate) fn dropped_log_lines() -> u64 {
     DROPPED.load(Ordering::Relaxed)
 }
 
-/// Global, like standard error itself.
+/// The number of dropped log lines. It is process-wide, like standard error, to which the lines are written.
 static DROPPED: AtomicU64 = AtomicU64::new(0);

@@ -14,13 +14,13 @@ use blockraft_node::{Consistency, Node};
 use crate::node_access::NodeAccess;
 use crate::read_filter::ContentReadFilter;
 
-/// Read access to the stored blocks and the empty directory. Code that links to a block must use
-/// [`stored`](Self::stored).
+/// Read access to the stored blocks, and to the empty directory even if it isn't stored. Code that creates a link to a
+/// block needs that block to be stored, so it must use [`stored`](Self::stored).
 #[derive(Clone, Debug)]
 pub(crate) struct FilteredReadAccess {
     pub(crate) node: Node,
     pub(crate) consistency: Consistency,
-    /// Refuses the bytes of denied blocks.
+    /// Refuses reads of blocks that are on a denylist.
     pub(crate) filter: ContentReadFilter,
 }
 

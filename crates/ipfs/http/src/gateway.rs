@@ -129,7 +129,8 @@ async fn dispatch(State(served): State<Arc<HandlerState>>, request: Request, nex
     response
 }
 
-/// Serves a request under an origin that belongs to one root. `_redirects` applies only there.
+/// Serves a request to a host name that is dedicated to one root CID: a subdomain, a site or a DNSLink domain.
+/// `_redirects` files apply only to such requests.
 async fn serve_root(
     served: &Arc<HandlerState>,
     visibility: BlockVisibility,
@@ -169,7 +170,7 @@ async fn serve_root(
     Ok(response)
 }
 
-/// How a host name leads to a root.
+/// How a request's host name determines the root CID of the content.
 enum HostRootMapping<'a> {
     /// The host is a subdomain, and this DNS label is the root's CID.
     Subdomain(&'a str),

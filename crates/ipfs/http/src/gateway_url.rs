@@ -80,5 +80,6 @@ pub(crate) fn is_host_and_port(authority: &Authority) -> bool {
     authority.as_str().strip_suffix(&port) == Some(authority.host())
 }
 
-/// The longest host that fits into the target of a reference, beside the rest of a gateway's record.
+/// The maximum length of a gateway's host name. The gateway's whole record, including the host, must fit into the
+/// target of a reference.
 const HOST_BYTES_MAX: usize = 120;

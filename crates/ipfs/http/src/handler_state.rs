@@ -38,7 +38,7 @@ pub struct HttpConfig {
     pub gateway: Option<SocketAddr>,
     /// The version of Kubo that `/api/v0/version` reports.
     pub release: String,
-    /// The version that is reported to Kubo's own command line instead, if any.
+    /// The version that is reported in place of `release` if the client is Kubo's own command line.
     pub release_for_kubo: Option<String>,
     /// The maximum number of concurrent requests, for RPC and gateway each. One client (an owner, a token or an
     /// address) can use three quarters of them. Further requests replace stalled ones, wait briefly, or get status 429.

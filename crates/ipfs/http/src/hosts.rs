@@ -108,7 +108,8 @@ impl VirtualHosts {
         self.sites.get(&name.strip_suffix('.').unwrap_or(name).to_ascii_lowercase())
     }
 
-    /// The meaning of a host name without a port; `None` for a name of the path gateway.
+    /// Looks up the content that a host name (without a port) selects; `None` if it selects none, so that the path
+    /// gateway applies.
     pub(crate) fn find<'a>(&'a self, name: &'a str) -> Option<HostTarget<'a>> {
         let name = name.strip_suffix('.').unwrap_or(name);
         let lower = name.to_ascii_lowercase();

@@ -14,7 +14,8 @@ use crate::caller::Caller;
 use crate::handler_state::HandlerState;
 use crate::quorum_failure::QuorumFailure;
 
-/// For routes behind the token check: the verdict names members, which the public and owners must not see.
+/// Adds middleware that appends the cluster's health verdict to no-quorum errors. Use it only on routes behind the
+/// token check: the verdict names members, which the public and owners must not see.
 pub(crate) fn with_verdict(router: Router<Arc<HandlerState>>, node: &Node) -> Router<Arc<HandlerState>> {
     let node = node.clone();
     router.layer(from_fn(move |request: Request, next: Next| {

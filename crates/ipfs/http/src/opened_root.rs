@@ -16,7 +16,7 @@ pub(crate) struct OpenedRoot<A> {
     /// links.
     pub(crate) bytes: u64,
     pub(crate) metadata: Metadata,
-    /// Holds the root block in memory.
+    /// Access to the DAG's blocks, with the root block held in memory.
     pub(crate) access: PrefetchedEntryAccess<A>,
 }
 

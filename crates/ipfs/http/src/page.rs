@@ -11,7 +11,8 @@ use blockraft_blocks::{HashCode, Multihash};
 use crate::gateway::conditions::is_known;
 use crate::handler_state::HandlerState;
 
-/// Routes without secrets: browsers show the page before the user gives a token.
+/// The routes of the page's static files. They need no token: they contain no secrets, and a browser must show the page
+/// before the user can enter a token.
 pub(crate) fn routes() -> Router<Arc<HandlerState>> {
     FILES.iter().fold(Router::new(), |routes, file| routes.route(file.path, get(async |asked| file.respond(&asked))))
 }

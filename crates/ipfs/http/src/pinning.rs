@@ -111,7 +111,7 @@ async fn list(
     let filter = PinListFilter::parse(request.uri().query().unwrap_or_default())?;
     let listing = listing::list(&served.node, &caller.pins(&served.node), &filter).await?;
     for entry in listing.entries.iter().filter(|entry| entry.status.is_unfinished()) {
-        // Resume the work here, since the node that began it may be gone.
+        // Resume pinning on this node, since the node that began it may be down.
         let _goes_on = served.active_pins.begin(&served.node, entry.id, entry.pin.owner.as_ref());
     }
     Ok(json(StatusCode::OK, &listing.to_json(&FetchCapability::of(&served.node))))

@@ -36,8 +36,8 @@ pub(crate) fn told(router: Router, served: &HandlerState) -> Router {
             }
             // A failed command counts as having run, because it may have done part of its work.
             let has_run = status.is_success() || (is_asked && status == StatusCode::INTERNAL_SERVER_ERROR);
-            // The response to a write can be ready before this node has applied the entry. Omitting the position is
-            // better than sending an older one.
+            // After a write, get the position with a linearizable read, since this node may not have applied the
+            // write's entry yet. If that read fails, omit the header rather than send an older position.
             let consistency = if may_write && has_run { Consistency::Linearizable } else { Consistency::Local };
             if let Ok(Ok(reflected)) = timeout(time_max, node.count(consistency)).await
                 && let Ok(position) = HeaderValue::try_from(reflected.position.to_string())

@@ -45,7 +45,8 @@ async fn list(
             json!({ "name": name.as_str(), "cid": reference.target.0.to_string(), "hosts": Vec::from_iter(sites) })
         })
         .collect();
-    // The cursor must not reveal the name of a reserved reference. The next user reference sorts after all of them.
+    // The cursor must not reveal the name of a reserved reference, so replace such a name with one that sorts after all
+    // reserved names.
     let next = page.next.map(|next| {
         if ReservedReferenceKind::covers(next.as_str()) {
             format!("{}{}", ReservedReferenceKind::NAMESPACE, char::MAX)

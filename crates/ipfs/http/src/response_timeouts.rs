@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// After each of these timeouts, the response is sent with what is known by then.
+/// The timeouts for the optional parts of responses. When one expires, the response is sent with what is known by then.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ResponseTimeouts {
     /// How long to wait for the value of the `Blockraft-Position` header.

@@ -217,7 +217,8 @@ impl Server {
         let users = || RequestSlots::new(&self.served, RoutePurpose::Users);
         let open = self.ready(health::routes(), &probes()).merge(self.ready(page::routes(), &users()));
         let open = guarded(open, &self.served, address_scope, RouteAudience::Everybody);
-        // All routes that owners may use share their slots, so that an owner has one share of the connections too.
+        // All routes that owners may use draw on one set of request slots. An owner then has a single share of the
+        // slots, and so of the connections, rather than one per route group.
         let shared = users();
         let closed = self
             .ready(self.at_api(rpc::routes().merge(crate::deploy::routes())).merge(references::routes()), &shared)

@@ -8,7 +8,8 @@ use axum::response::IntoResponse;
 use blockraft_node::Node;
 use tracing::debug;
 
-/// This middleware must run before the access check, which needs the host names of the sites.
+/// Adds middleware that responds with status 503 if this node's copy of the cluster's settings can't be confirmed as
+/// current. It must run before the access check, which needs the sites' host names from those settings.
 pub(crate) fn gated(router: Router, node: Node) -> Router {
     router.layer(from_fn(move |request: Request, next: Next| {
         let node = node.clone();

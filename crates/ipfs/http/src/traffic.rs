@@ -55,7 +55,7 @@ impl TrafficMetrics {
                     RequestTimer { counters: traffic.of(route_of(path)), begun: Instant::now(), status: None };
                 let record = audit::begin(RequestLog::Requests, request.extensions(), || format!("{method} {path}"));
                 if record.is_on() {
-                    // HTTP/2 has the host in the URI.
+                    // Fall back to the URI's authority, where HTTP/2 requests carry the host.
                     let host = request.headers().get(HOST).and_then(|host| host.to_str().ok());
                     record
                         .at_host(host.or_else(|| request.uri().authority().map(Authority::as_str)).unwrap_or_default());

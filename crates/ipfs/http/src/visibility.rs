@@ -23,7 +23,8 @@ impl BlockVisibility {
         if served.config.public_shared && !has_token { Self::Shared } else { Self::All }
     }
 
-    /// Only the node's own replica is asked, so a refused client causes no work for the leader.
+    /// Whether the block `name` is visible. Only this node's replica is consulted, so a refused client causes no work
+    /// for the leader.
     pub(crate) async fn includes(self, served: &HandlerState, name: Multihash) -> Result<bool, ReadError> {
         match self {
             Self::All => Ok(true),

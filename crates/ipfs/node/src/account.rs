@@ -44,7 +44,8 @@ enum ChargedQuotaAccount {
 struct OwnerAccount {
     node: Node,
     owner: Owner,
-    /// The id of the upload that began at the last acknowledgement. `None` until the upload may have charges.
+    /// The id under which blocks have been charged since the last acknowledgement. `None` while there can be no such
+    /// charges yet.
     upload: parking_lot::Mutex<Option<u64>>,
     /// The blocks that were charged since the last acknowledgement. Beyond [`NAMES_MAX`], the list is incomplete, and
     /// the catalog is scanned.
@@ -75,7 +76,7 @@ struct TokenAccount {
 /// The bytes that one API call has charged to a token.
 #[derive(Clone, Copy, Debug, Default)]
 struct AccountBalance {
-    /// Bytes that were charged but not used yet.
+    /// The bytes that the call has charged to the token in advance, and not yet used for blocks.
     left: u64,
     used: u64,
 }
@@ -375,7 +376,7 @@ impl OwnerAccount {
         }
     }
 
-    /// The open imports that map to the upload id `upload`.
+    /// Returns the open imports whose quota charges are recorded under the upload id `upload`.
     async fn imports_of(&self, upload: u64) -> Result<Vec<ImportId>, ReadError> {
         let open = self.node.shared.reader.look_up(Consistency::Linearizable, CatalogReader::imports).await?.value;
         Ok(open.iter().map(|(import, _)| import).filter(|import| OwnerChange::upload_of(*import) == upload).collect())
@@ -434,8 +435,8 @@ impl TokenAccount {
         });
         let owed = bytes_of(stored.collect());
         self.balance.lock().await.left += paid.saturating_sub(owed);
-        // A block that was deleted after the lookup has now been stored again. Charge it, even if that exceeds the
-        // quota.
+        // More was stored than was charged: a block that was present at the lookup has been deleted since, and this put
+        // stored it again. Charge the difference, even if that exceeds the quota.
         if paid < owed
             && let Err(error) = self.ledger.add(owed - paid, owed - paid, u64::MAX).await
         {
@@ -538,7 +539,8 @@ impl TokenUsageCounter {
 /// The maximum number of bytes that a call charges in advance. If the node crashes, they stay charged to the token.
 const AHEAD_BYTES_MAX: u64 = 8 << 20;
 
-/// The maximum number of multihashes that an account remembers, in addition to those of its last charge.
+/// The maximum number of charged multihashes that an account keeps in memory. The last charge may exceed it; the
+/// charged blocks are then found by a catalog scan.
 const NAMES_MAX: usize = 1_024;
 
 /// The maximum number of identity placeholders that are charged and put together.

@@ -17,12 +17,12 @@ pub enum QuotaChargeError {
     UsedUp {
         /// The token's quota, in bytes.
         quota: u64,
-        /// The bytes charged so far.
+        /// The bytes charged to the token so far.
         used: u64,
-        /// The bytes that didn't fit.
+        /// The number of requested bytes that didn't fit into the token's quota.
         wanted: u64,
     },
-    /// The usage couldn't be read.
+    /// The current quota usage couldn't be read.
     #[error("reading the token's usage")]
     Read(#[from] ReadError),
     /// The token's usage record is in an unknown format, because a newer release wrote it.
@@ -66,11 +66,11 @@ pub enum QuotaChargeError {
     QuotaExceeded {
         /// The owner's quota, in bytes.
         quota: u64,
-        /// The owner's usage.
+        /// The bytes charged to the owner so far.
         used: u64,
-        /// The part of the usage that consists of unpinned uploads.
+        /// The part of `used` that consists of unpinned uploads, in bytes.
         unpinned: u64,
-        /// The bytes that didn't fit.
+        /// The number of requested bytes that didn't fit into the owner's quota.
         wanted: u64,
     },
 }

@@ -70,7 +70,8 @@ error_kinds! {
         Self::LongAddress | Self::NoSpace { .. } => Invalid,
         Self::Unusable { .. } | Self::NoCopy { .. } => Failed,
         Self::Silent { .. } => Unavailable,
-        // The variant stands for failed reads and writes alike, so a write may have taken effect.
+        // `Unavailable` is used for failed reads and writes alike, so the outcome is unknown: a write may have taken
+        // effect.
         Self::Unavailable { .. } => Unknown,
     }
     QuotaChargeError {

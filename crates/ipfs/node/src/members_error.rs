@@ -26,13 +26,13 @@ pub enum MembersError {
     /// Repeat the request.
     #[error("no remaining member has confirmed within {within:?} that it has all blocks and IPNS keys")]
     CopiesUnconfirmed {
-        /// How long the node waited.
+        /// How long the node waited for a remaining member to confirm its copies.
         within: Duration,
     },
     /// The change isn't finished. A change that has begun continues by itself; repeat the request.
     #[error("not done within {within:?}: {reason}")]
     NotYet {
-        /// How long the node tried.
+        /// How long the node tried to complete the membership change.
         within: Duration,
         /// The last reason why the change couldn't proceed.
         reason: MemberChangeBlocker,

@@ -76,7 +76,7 @@ impl SettingsWatch {
         self.node.settings_references()
     }
 
-    /// Sets [`Node::cluster_sharing`].
+    /// Sets the cluster-wide block sharing policy that [`Node::cluster_sharing`] returns.
     pub fn share(&self, sharing: Option<SharingPolicy>) {
         *self.node.shared.settings.sharing.lock() = sharing;
     }

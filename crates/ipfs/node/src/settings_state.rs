@@ -19,7 +19,7 @@ pub(crate) struct SettingsState {
     pub(crate) progress: Mutex<Option<(LogIndex, BTreeMap<Multihash, SettingStatus>)>>,
     /// A log index at which the cluster is known to have had no settings.
     pub(crate) none_as_of: Mutex<Option<LogIndex>>,
-    /// Whether the node has given up waiting for a leader.
+    /// Whether the node has been without a leader for so long that it has given up waiting for the current settings.
     pub(crate) is_alone: watch::Sender<bool>,
     /// Notified by a request that waits for newer settings.
     pub(crate) is_awaited: Notify,

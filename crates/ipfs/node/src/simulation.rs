@@ -67,9 +67,9 @@ pub struct SimulatedProcess(Arc<Mutex<SimulationState>>);
 
 struct SimulationState {
     queue: Arc<Mutex<WakeQueue>>,
-    /// The seed, and the count of numbers drawn.
+    /// The seed of the random number generator, and how many random numbers have been drawn.
     random: (u64, u64),
-    /// When the wall clock was set, and to what.
+    /// The instant at which the simulated wall clock was last set, and the time since 1970 that it was set to.
     clock: (Instant, Duration),
     delay: Option<Box<dyn FnMut(BlockingWork) -> Duration + Send>>,
     /// The wakers of the tasks that were woken during a pause; `None` if the process isn't paused.
@@ -259,7 +259,7 @@ impl SimulatedProcess {
         self.0.lock().label = Some(label);
     }
 
-    /// See [`set_label`](Self::set_label).
+    /// Returns the number that [`set_label`](Self::set_label) has set, if any.
     #[must_use]
     pub fn label(&self) -> Option<usize> {
         self.0.lock().label
@@ -281,7 +281,7 @@ impl SimulatedProcess {
         self.0.lock().task_roles = Some(roles);
     }
 
-    /// See [`set_task_roles`](Self::set_task_roles).
+    /// Returns the roles that [`set_task_roles`](Self::set_task_roles) has set, if any.
     #[must_use]
     pub fn task_roles(&self) -> Option<watch::Receiver<RoleStatus>> {
         self.0.lock().task_roles.clone()

@@ -230,7 +230,7 @@ fn guard_against_rollback(
     RollbackGuard::new(Peer { node, incarnation, boot }, group, Arc::clone(transport), &assembly.log, in_force, marks)
 }
 
-/// Parts used by most tasks.
+/// The handles and settings that most of the node's background tasks need.
 #[derive(Debug)]
 struct TaskDependencies {
     identity: Identity,

@@ -17,17 +17,18 @@ use crate::runtime;
 use crate::task_handle::TaskHandle;
 use crate::work_tracker::DiskWorkTracker;
 
-/// Stops a node when a task dies. The [reason](crate::Node::stopped) has the task's name in its source.
+/// Stops a node when one of its background tasks panics or exits unexpectedly. The [reason](crate::Node::stopped) has
+/// the task's name in its source.
 ///
 /// Dropping or aborting a watched task stops nothing.
 #[derive(Clone, Debug)]
 pub struct TaskFailureWatcher {
     driver: NodeDriver,
-    /// Cancelled when the node begins to stop, or has no handles any more.
+    /// Cancelled when the node begins to stop, or its last handle is dropped. From then on, watched tasks may exit.
     may_end: CancellationToken,
 }
 
-/// The tasks that a node aborts and waits for at its stop.
+/// The background tasks that a node aborts and waits for when it stops.
 #[derive(Debug)]
 pub(crate) struct NodeTasks {
     pub(crate) watch: TaskFailureWatcher,

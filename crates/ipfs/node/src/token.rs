@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use subtle::ConstantTimeEq;
 use thiserror::Error;
 
-/// The permissions of a token. A scope includes all earlier scopes.
+/// The permissions of a token. Each scope includes the scopes listed before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum TokenScope {
     /// Allows reading and listing blocks, files and pins.
@@ -43,18 +43,19 @@ pub struct TokenName(String);
 #[error("a token's name must have 1 to {NAME_BYTES_MAX} letters, digits, dots and hyphens")]
 pub struct BadTokenName;
 
-/// The record of a token.
+/// The stored record of an access token.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Token {
     /// SHA-256 of the secret.
     hash: [u8; 32],
-    /// The permissions.
+    /// The permissions that the token grants.
     pub scope: TokenScope,
     /// The limit on the total bytes stored with the token, if any.
     pub quota: Option<u64>,
     /// When the token expires, in seconds since 1970, if ever.
     pub end: Option<u64>,
-    /// The owner. It is encoded after the fields that earlier releases know, so those releases refuse the token.
+    /// The owner for which the token acts, if any. It is encoded after the fields that earlier releases know, so those
+    /// releases refuse the token.
     #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
     owner: Option<Owner>,
 }
@@ -62,7 +63,8 @@ pub struct Token {
 /// The number of bytes stored with a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenUsage {
-    /// A prefix of the token's hash, so that a later token with the same name starts at 0.
+    /// A prefix of the token's hash. It ties the usage to this token, so that a later token with the same name starts
+    /// with 0 bytes used.
     of: [u8; 8],
     /// The number of bytes stored with the token.
     pub bytes: u64,
@@ -121,8 +123,8 @@ impl Token {
         (Self { hash: hash(&secret), scope, quota, end, owner: None }, text)
     }
 
-    /// Makes a token that acts for an owner; otherwise as [`issue`](Self::issue). [`TokenScope::Admin`] grants no more than
-    /// [`TokenScope::Pin`] then.
+    /// Creates a token that acts for an owner; otherwise as [`issue`](Self::issue). For such a token,
+    /// [`TokenScope::Admin`] grants no more than [`TokenScope::Pin`].
     #[must_use]
     pub fn issue_for(
         owner: Owner,
@@ -179,7 +181,8 @@ impl Token {
         TokenUsage { of, bytes }
     }
 
-    /// The number of bytes stored with this token, from the target of the usage reference.
+    /// Returns the number of bytes stored with this token. `usage` is the target of the reference that records the
+    /// token's usage.
     ///
     /// # Errors
     ///

@@ -108,7 +108,8 @@ impl Upload {
     /// The outer error if blocks weren't stored, and the inner one if a pin failed.
     pub async fn pin(&self, roots: Vec<Cid>, options: &PinOptions) -> Result<Result<(), PinError>, BlockAccessError> {
         if let Some(block) = self.take_held() {
-            // The fast path doesn't apply with a quota, which needs the outcome of an ordinary put.
+            // Try the fast path, which puts and pins a single leaf together. It doesn't apply with a quota, because
+            // charging needs the outcome of an ordinary put.
             if let ([root], None) = (roots.as_slice(), &self.account)
                 && self.pins.try_put_leaf(block.clone(), root, options).await.map_err(not_put)?
             {

@@ -5,12 +5,12 @@ use blockraft_node_core::payloads::effect::PutFailure;
 use blockraft_node_core::payloads::ticket::PutId;
 use blockraft_peers::PendingRequests;
 
-/// The open puts and repairs. Every entry belongs to a waiting caller, and is removed when that caller stops waiting.
+/// The callers that wait for a put or a block repair to finish. An entry is removed when its caller stops waiting.
 #[derive(Debug, Default)]
 pub(crate) struct PayloadWaiters {
     /// Puts whose blocks are being replicated to a quorum.
     pub(crate) puts: PendingRequests<PutId, Result<(), PutFailure>>,
-    /// Reads waiting for a good copy.
+    /// Reads that wait for a block's local copy to be repaired.
     pub(crate) repairs: PendingRequests<Multihash, RepairOutcome>,
 }
 

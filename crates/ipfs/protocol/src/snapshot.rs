@@ -28,7 +28,7 @@ pub struct SnapshotRow {
     pub block_refs: Bytes,
 }
 
-/// Why a snapshot's rows can't be decoded.
+/// Why a snapshot's catalog records can't be decoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum DecodeRowsError {
@@ -37,7 +37,7 @@ pub enum DecodeRowsError {
     Version {
         /// The format version found in the input; zero for empty input.
         found: u8,
-        /// The newest supported version.
+        /// The newest snapshot format version that this release supports.
         supported: u8,
     },
     /// The client tables (sessions and imports) are truncated.
@@ -46,7 +46,7 @@ pub enum DecodeRowsError {
     /// A row is truncated, or has an invalid multihash.
     #[error("catalog record {number} of a snapshot can't be decoded")]
     Row {
-        /// The number of the row, from zero.
+        /// The zero-based index of the catalog record that can't be decoded.
         number: usize,
     },
 }
@@ -136,18 +136,19 @@ fn take<const N: usize>(rest: &mut Bytes) -> Option<[u8; N]> {
     Some(taken)
 }
 
-/// The format version with rows only.
+/// The snapshot format version that contains only the blocks' catalog records.
 const VERSION: u8 = 1;
-/// The format version with the client tables, followed by rows.
+/// The snapshot format version in which the clients' sessions and imports precede the blocks' catalog records.
 const CLIENTS_VERSION: u8 = 2;
-/// The format version with the client tables, if any, followed by rows with block refs.
+/// The snapshot format version in which each catalog record also has its block's links and pins. The clients' sessions
+/// and imports, if any, precede the records.
 const BLOCK_REFS_VERSION: u8 = 3;
 
 /// The size of an encoded length field, in bytes.
 const LENGTH_BYTES: usize = 4;
 
-/// The maximum size of a row: the multihash's length byte, the longest multihash, the block length, a term and an
-/// index.
+/// The maximum size in bytes of a block's encoded catalog record, without its links and pins: the multihash's length
+/// byte, the longest multihash, the block length, a term and an index.
 const ROW_BYTES_MAX: usize = 1 + 66 + 4 + 8 + 8;
 
 #[cfg(test)]

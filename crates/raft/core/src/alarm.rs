@@ -11,37 +11,37 @@ pub enum ConsensusAlarm {
     /// Two logs have an entry at the same position with different digests: one log is damaged or foreign. No entry was
     /// acknowledged. Hash the local entry again to find out which log is wrong.
     ChainMismatch {
-        /// The leader that sent the other digest.
+        /// The leader whose digest differs from the local one.
         from: NodeId,
         /// Where the logs differ.
         position: Position,
-        /// The digest in this log.
+        /// The entry's chain digest in the local log.
         ours: ChainDigest,
-        /// The digest in the message.
+        /// The entry's chain digest in the leader's message.
         theirs: ChainDigest,
     },
-    /// A leader sent another entry for an index that is committed here. No entry was truncated.
+    /// A leader sent a different entry for an index that is already committed on this member. No entry was truncated.
     CommittedConflict {
-        /// The leader.
+        /// The leader that sent the conflicting entry.
         from: NodeId,
         /// The index of the conflicting entries.
         index: LogIndex,
         /// The term of the committed entry.
         ours: Term,
-        /// The term of the entry sent.
+        /// The term of the entry that the leader sent.
         theirs: Term,
     },
     /// An append that no correct leader sends: a gap, a decreasing term, a term above the leader's, a broken hash
     /// chain, or a non-command entry with a body.
     MalformedAppend {
-        /// The sender.
+        /// The member that sent the malformed append.
         from: NodeId,
     },
     /// Two members claim to lead one term.
     TwoLeaders {
-        /// The term.
+        /// The term that both members claim to lead.
         term: Term,
-        /// The known leader.
+        /// The member that was already known as the term's leader.
         known: NodeId,
         /// The second member that claims the term.
         other: NodeId,
@@ -49,7 +49,7 @@ pub enum ConsensusAlarm {
     /// A follower reported acknowledged entries as missing: the follower's disk lost data. The leader no longer counts
     /// it towards a quorum in this term.
     FollowerRegressed {
-        /// The follower.
+        /// The follower that lost acknowledged entries.
         peer: NodeId,
         /// The last entry that the follower had acknowledged.
         matched: LogIndex,
@@ -59,9 +59,9 @@ pub enum ConsensusAlarm {
     /// The leader announced a commit index beyond the end of this follower's log, so this node has lost acknowledged
     /// data.
     CommitBeyondLog {
-        /// The leader.
+        /// The leader that announced the commit index.
         from: NodeId,
-        /// The announced commit index, which this member had acknowledged.
+        /// The commit index that the leader announced. This member had acknowledged the entries up to it.
         commit: LogIndex,
         /// The last entry of this log.
         last: LogIndex,
@@ -69,9 +69,9 @@ pub enum ConsensusAlarm {
     /// A follower responds to heartbeats and is behind, but its match index hasn't advanced for the commit stall
     /// timeout.
     FollowerFrozen {
-        /// The follower.
+        /// The follower that makes no progress.
         peer: NodeId,
-        /// The last entry known to match.
+        /// The last entry in the follower's log that is known to match the leader's log.
         match_index: LogIndex,
     },
     /// A leader's commit index isn't advancing, although followers respond to heartbeats. The leader steps down if the
@@ -85,17 +85,17 @@ pub enum ConsensusAlarm {
     /// The driver violated a caller requirement: it reported more entries as applied or compacted than allowed, or a
     /// receipt that was never issued.
     DriverOverreached {
-        /// The reported index, or the number of the receipt.
+        /// The log index that the driver reported, or the batch number of the receipt that it returned.
         claimed: LogIndex,
-        /// The highest allowed value.
+        /// The highest value that `claimed` was allowed to have.
         allowed: LogIndex,
     },
 }
 
-/// The kind of damage that a [`ConsensusAlarm`] proves, if any.
+/// The kind of damage that a [`ConsensusAlarm`] implies, if any.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum AlarmDamageKind {
-    /// No damage is proved: slow or silent members can cause the alarm.
+    /// The alarm doesn't imply damage: slow or unresponsive members can cause it.
     Nothing,
     /// Some member's disk has lost acknowledged data.
     Loss,
@@ -105,7 +105,7 @@ pub enum AlarmDamageKind {
 }
 
 impl ConsensusAlarm {
-    /// The kind of damage that this alarm proves, if any.
+    /// Returns the kind of damage that this alarm implies, if any.
     ///
     /// As long as every disk keeps its durable data, the result is always [`AlarmDamageKind::Nothing`].
     #[must_use]

@@ -82,7 +82,7 @@ pub enum FillAppendError {
     /// An entry's chain digest isn't the expected one: the log is damaged, or comes from a different history.
     #[error("the hash chain doesn't match at {position}")]
     OtherChain {
-        /// The first position with a difference.
+        /// The first position at which the chain digest differs from the expected one.
         position: Position,
     },
 }

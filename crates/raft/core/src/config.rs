@@ -53,8 +53,8 @@ pub struct Config {
 /// Whether election timeouts adapt to measured delays, or stay as configured.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum ElectionTimeoutBasis {
-    /// The configured range, lengthened if members are measured to respond more slowly, or disks to persist a vote more
-    /// slowly.
+    /// Uses the configured range of election timeouts, but lengthens it if the measured response times of members, or
+    /// the times to persist a vote, are too long for it.
     #[default]
     Measured,
     /// Always the configured range. Meant for model checkers, which have no time to measure.
@@ -68,7 +68,7 @@ pub enum ConfigError {
     /// A setting is zero, but must not be.
     #[error("{setting} must not be zero")]
     Zero {
-        /// The name of the field.
+        /// The name of the setting that is zero.
         setting: &'static str,
     },
     /// The shortest election timeout is too short for the heartbeat interval: followers would start elections while the
@@ -93,7 +93,7 @@ pub enum ConfigError {
     /// The commit stall timeout is too short: it could expire before an election has finished.
     #[error("commit_stall_ticks ({commit_stall_ticks}) must exceed twice election_ticks_max ({election_ticks_max})")]
     StallTooShort {
-        /// The configured timeout for a stalled commit index.
+        /// The configured time, in ticks, for which a leader's commit index may stall.
         commit_stall_ticks: u32,
         /// The longest election timeout.
         election_ticks_max: u32,

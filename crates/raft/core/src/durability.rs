@@ -21,7 +21,7 @@ pub(crate) struct PersistTracker {
     group: GroupId,
     /// The number of the last batch given to the driver to persist.
     issued: PersistBatchNumber,
-    /// The last batch known to be durable; at most `issued`.
+    /// The number of the last batch known to be durable; at most `issued`.
     confirmed: PersistBatchNumber,
     /// The batches that the driver is persisting and hasn't confirmed yet, oldest first.
     under_way: VecDeque<InFlightWrite>,
@@ -36,7 +36,7 @@ pub(crate) struct PersistTracker {
     hard_state_number: PersistBatchNumber,
     next_reset: Option<PositionWithDigest>,
     next_truncate_from: Option<LogIndex>,
-    /// The entries for the next batch, contiguous after `issued_last`.
+    /// The headers of the entries that the next persist batch will write. They directly follow `issued_last`.
     next_heads: Vec<EntryMetadata>,
 }
 

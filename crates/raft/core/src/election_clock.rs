@@ -51,7 +51,7 @@ impl ElectionClock {
         self.elapsed = 0;
     }
 
-    /// Starts a new wait, with a new random timeout.
+    /// Restarts the election timer with a new random timeout.
     pub(crate) fn redraw(&mut self) {
         self.elapsed = 0;
         self.timeout = self.rng.between(self.min, self.max);
@@ -71,13 +71,13 @@ impl ElectionClock {
         }
     }
 
-    /// The shortest and longest timeout if an election takes `ticks`.
+    /// Returns the shortest and the longest election timeout to use if an election is estimated to take `ticks`.
     fn timeouts(&self, ticks: u32) -> (u32, u32) {
         let min = self.configured.0.max(ticks.saturating_add(ticks / 2));
         (min, self.configured.1.max(min.saturating_add(ticks.saturating_mul(2))))
     }
 
-    /// The longest timeout in effect.
+    /// The longest election timeout currently in effect, in ticks.
     pub(crate) const fn longest(&self) -> u32 {
         self.max
     }

@@ -16,8 +16,8 @@ use crate::quorum::VoterSet;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct ElectionTiming {
-    /// The upper limit of a sample, so that one pause doesn't inflate the estimates for too long. Zero turns measuring
-    /// off.
+    /// The maximum value of a latency sample, in ticks, so that one pause doesn't inflate the estimates for too long.
+    /// Zero turns measuring off.
     ticks_max: u32,
     writes: DecayingEstimate,
     /// The persist batch whose write latency is being measured, and the ticks since it was given to the driver.
@@ -26,7 +26,7 @@ pub(crate) struct ElectionTiming {
     /// arrive during a later campaign.
     campaigns: VecDeque<(CampaignId, u32)>,
     response_times: BTreeMap<NodeId, DecayingEstimate>,
-    /// Ticks since the estimates last decayed.
+    /// The number of ticks since the latency estimates last decayed.
     undecayed_ticks: u32,
 }
 
@@ -53,7 +53,7 @@ impl ElectionTiming {
         true
     }
 
-    /// Whether the estimates decayed with the last tick.
+    /// Whether the latency estimates decayed at the most recent tick.
     pub(crate) const fn has_just_decayed(&self) -> bool {
         self.ticks_max > 0 && self.undecayed_ticks == 0
     }
@@ -97,14 +97,15 @@ impl ElectionTiming {
         }
     }
 
-    /// Records that `from` took `ticks` to respond.
+    /// Records a sample of the response time of the member `from`, in ticks.
     pub(crate) fn on_response(&mut self, from: NodeId, ticks: u32) {
         if self.ticks_max > 0 {
             self.response_times.entry(from).or_default().observe(ticks.min(self.ticks_max));
         }
     }
 
-    /// Forgets the estimates of former voters, and of members that didn't respond to a campaign and may be down.
+    /// Discards the response time estimates of former voters, and of members that didn't respond to a campaign and may
+    /// be down.
     pub(crate) fn forget(&mut self, is_gone: impl Fn(NodeId) -> bool) {
         self.response_times.retain(|node, _| !is_gone(*node));
     }

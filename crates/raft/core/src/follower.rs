@@ -27,8 +27,8 @@ pub(crate) struct Follower {
 enum AppendMergePlan {
     /// The log already contains all entries of the append.
     Known,
-    /// The entries from `index` on are new and replace the current entries there. `before` is the digest of the
-    /// preceding entry.
+    /// The append's entries from `index` on are new, and replace any entries that the log has from that index on.
+    /// `before` is the chain digest of the preceding entry.
     New { index: LogIndex, before: ChainDigest },
 }
 

@@ -72,7 +72,7 @@ pub enum Input {
     /// A message for `peer` was dropped: the connection broke, the transport refused, or an append range could not be
     /// filled. The leader probes `peer` again after its next heartbeat response.
     Unreachable {
-        /// The node that was not reached.
+        /// The peer for which a message was dropped.
         peer: NodeId,
     },
     /// The oldest persist batch has been in flight for longer than

@@ -35,7 +35,7 @@ use crate::transition::RoleTransition;
 pub(crate) struct Leader {
     /// The index of the no-op entry that begins this leader's term. Once it is committed, so are all earlier entries.
     first_index: LogIndex,
-    /// The progress of all other members, and of removed members that haven't heard of the removal yet.
+    /// The replication progress of all other members, and of removed members that haven't heard of the removal yet.
     progress: BTreeMap<NodeId, FollowerProgress>,
     removed_members: RemovedMembers,
     reads: PendingReads,
@@ -50,7 +50,7 @@ pub(crate) struct Leader {
     /// How long the commit index has been stalled with entries uncommitted, in ticks. Reset when it advances, or when a
     /// lagging voter makes progress towards advancing it.
     commit_still_ticks: u32,
-    /// The commit index at the last tick.
+    /// The commit index as of the previous tick, used to detect whether it has advanced.
     commit_index_seen: LogIndex,
 }
 
@@ -570,7 +570,7 @@ impl Leader {
         }
     }
 
-    /// The voter that could take over soonest.
+    /// Returns the voter that could take over as leader soonest.
     fn successor(&self, member: &MemberState) -> Option<NodeId> {
         let followers = self.members().map(|(node, progress)| (*node, progress.status()));
         successor::ranked(member.membership(), followers, self.preferred, member.election_ticks_max()).first().copied()
@@ -587,13 +587,14 @@ impl Leader {
         self.members().map(|(node, progress)| (*node, progress.status())).collect()
     }
 
-    /// The other members, without removed ones.
+    /// Iterates over the other members and their replication progress, excluding removed members.
     fn members(&self) -> impl Iterator<Item = (&NodeId, &FollowerProgress)> {
         self.progress.iter().filter(|(node, _)| !self.removed_members.contains(**node))
     }
 }
 
-/// The removed members that a new leader has to notify: the leader that removed them may be gone.
+/// Returns the removed members that a new leader has to notify of their removal, since the leader that removed them may
+/// have failed before doing so.
 fn departed(member: &MemberState) -> BTreeMap<NodeId, LogIndex> {
     let mut departed = member.memberships.departed();
     departed.remove(&member.id);

@@ -166,7 +166,7 @@ impl LogView {
         }
     }
 
-    /// Forgets digests and sizes up to `index`, which is committed.
+    /// Discards the cached digests and body sizes of the entries up to `index`, which must be committed.
     pub(crate) fn forget_through(&mut self, index: LogIndex) {
         while self.before_tail_index() < index {
             if !self.pop_tail() {

@@ -309,7 +309,7 @@ impl MemberState {
         self.recovery.is_none()
     }
 
-    /// Begins another campaign; responses to earlier campaigns don't count.
+    /// Returns the id for a new campaign. From now on, responses to earlier campaigns don't count as votes.
     pub(crate) const fn next_campaign(&mut self) -> CampaignId {
         self.campaign = CampaignId(self.campaign.0.wrapping_add(1));
         self.campaign
@@ -508,7 +508,7 @@ impl MemberState {
         }
     }
 
-    /// Ends the recovery once the log durably holds the lost entries again.
+    /// Ends the recovery from a lost log tail, once the log durably contains the lost entries again.
     fn end_recovery(&mut self) {
         let Some(recovery) = self.recovery else { return };
         let durable = self.log.term_at(self.durability.durable_index());

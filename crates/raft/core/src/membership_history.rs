@@ -91,7 +91,7 @@ impl MembershipHistory {
         }
     }
 
-    /// Forgets the removals up to `index`, which the log no longer contains.
+    /// Forgets the member removals recorded in the entries up to `index`, which the log no longer contains.
     pub(crate) fn forget_through(&mut self, index: LogIndex) {
         self.gone.retain(|_, removal| index < *removal);
     }

@@ -46,7 +46,8 @@ pub(crate) struct FollowerProgress {
     acknowledged_round: ReadRound,
     /// The latest heartbeat round sent to the follower.
     begun_round: ReadRound,
-    /// Heartbeats up to this round were queued behind a slow append, so their replies don't show that anything is lost.
+    /// Heartbeats up to this round were queued behind a slow append, so their replies aren't evidence that an append
+    /// was lost.
     delayed_round: ReadRound,
     /// Whether a large message to or from the follower has made progress since the last heartbeat response.
     is_link_busy: bool,
@@ -81,7 +82,8 @@ pub(crate) struct FollowerProgress {
 /// acknowledgement, and when an idle follower is sent an append.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 struct AckWait {
-    /// Heartbeats up to this round were sent before the wait began, so their responses say nothing about the append.
+    /// The last heartbeat round sent before this wait for an acknowledgement began. Responses up to this round don't
+    /// show whether the append was lost.
     after: ReadRound,
     /// The number of responses received to heartbeats of rounds later than `after`.
     responses: u32,
@@ -100,7 +102,7 @@ enum ReplicationState {
     /// The leader sends one append, and then waits for the response.
     Probe(ProbeWait),
     Replicate,
-    /// A snapshot is offered until the follower has installed it.
+    /// The leader keeps offering a snapshot until the follower has installed one.
     Snapshot,
     /// The follower lost acknowledged entries: none of its responses counts in this term.
     Fenced,
@@ -110,7 +112,7 @@ enum ReplicationState {
 enum ProbeWait {
     None,
     ForResponse,
-    /// The follower may be down: the next heartbeat response ends the wait.
+    /// The follower may be down, so the leader waits for its next heartbeat response before probing again.
     ForSignOfLife,
 }
 
@@ -147,7 +149,7 @@ pub(crate) enum ProgressDiagnosis {
 pub(crate) struct LeaderView<'a> {
     pub(crate) term: Term,
     pub(crate) log: &'a LogView,
-    /// The last entry that the driver can read; later entries haven't been handed to it yet.
+    /// The last log entry that the driver can read; later entries haven't been given to it to persist yet.
     pub(crate) readable: LogIndex,
     pub(crate) commit_index: LogIndex,
     pub(crate) config: &'a Config,

@@ -5,8 +5,8 @@ use blockraft_types::{LogIndex, Membership, MembershipChangeRefusal, NodeId};
 use crate::member::MemberState;
 use crate::progress::FollowerProgress;
 
-/// Checks that each learner that `next` makes a voter has caught up: a voter with an empty log means one copy less of
-/// every entry (thesis 4.2.1).
+/// Checks that every learner that the configuration `next` promotes to voter has caught up with the log: a voter with
+/// an empty log means one copy less of every entry (thesis 4.2.1).
 ///
 /// `first_index` is the first entry of the leader's term.
 pub(crate) fn check<'a>(

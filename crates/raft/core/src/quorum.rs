@@ -52,9 +52,9 @@ impl<'a> VoterSet<'a> {
     }
 }
 
-/// The greatest value that more than half of `values` have reached.
+/// Returns the greatest value that more than half of `values` equal or exceed.
 fn middle<T: Ord + Copy>(values: impl ExactSizeIterator<Item = T>) -> Option<T> {
-    // Of n ascending values, the value at (n - 1) / 2 has n / 2 + 1 values at or above.
+    // Of n values in ascending order, n / 2 + 1 (a majority) are at least as large as the one at index (n - 1) / 2.
     let at = values.len().checked_sub(1)? / 2;
     // The leader computes a majority for every follower response, so avoid an allocation for small groups.
     let mut few = [None; VOTERS_WITHOUT_ALLOCATION];

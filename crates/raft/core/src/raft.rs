@@ -187,7 +187,7 @@ impl Raft {
         }
     }
 
-    /// The active configuration, if it or its status changed since the last call.
+    /// Returns the active configuration if it, or whether it is committed, has changed since the last call.
     fn take_membership(&mut self) -> Option<ActiveMembership> {
         let member = &self.member;
         let told = &self.told_membership;

@@ -60,7 +60,7 @@ impl PendingReads {
         self.rounds.drain(..over).collect()
     }
 
-    /// Returns all unconfirmed reads, when leadership has ended.
+    /// Returns the tickets of all unconfirmed reads, so that they can be refused when this member stops leading.
     pub(crate) fn abandon(self) -> impl Iterator<Item = ReadTicket> {
         self.rounds.into_iter().flat_map(|round| round.tickets).chain(self.waiting)
     }

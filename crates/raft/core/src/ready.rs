@@ -44,7 +44,7 @@ pub struct Ready {
     pub state: Option<RoleChange>,
     /// The responses to requested membership changes.
     pub changes: Vec<MembershipChangeResponse>,
-    /// The active configuration, if it or its status changed. Connect to its members.
+    /// The active configuration, if it or its commit status has changed. The caller should connect to its members.
     pub membership: Option<ActiveMembership>,
     /// The target of an abandoned transfer of leadership: proposals are accepted again.
     pub transfer_aborted: Option<NodeId>,
@@ -80,7 +80,7 @@ pub struct PersistBatch {
     pub reset: Option<PositionWithDigest>,
     /// Term and vote, if changed.
     pub hard_state: Option<HardState>,
-    /// Drop this entry and all later entries first.
+    /// If set, drop the entry at this index and all later entries before appending `heads`.
     pub truncate_from: Option<LogIndex>,
     /// The headers of the entries to append: contiguous, and starting at `truncate_from` if set. The driver looks up
     /// each entry's body by position and digest.
@@ -92,9 +92,9 @@ pub struct PersistBatch {
 pub struct AcceptedProposal {
     /// The id that the caller chose for the proposal.
     pub ticket: ProposalTicket,
-    /// The position of the first entry; the others follow in the same term.
+    /// The position of the proposal's first entry; its other entries follow in the same term.
     pub first: Position,
-    /// The index of the last entry.
+    /// The index of the proposal's last entry.
     pub last: LogIndex,
 }
 
@@ -118,7 +118,7 @@ pub enum ProposalRefusal {
     },
     /// Leadership is being transferred. Retry at the target or at this member.
     Transferring {
-        /// The target of the transfer.
+        /// The member to which leadership is being transferred.
         to: NodeId,
     },
     /// The limit on uncommitted entries or bytes has been reached. Retry later.
@@ -130,9 +130,9 @@ pub enum ProposalRefusal {
 /// A range of committed entries for the state machine to apply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct CommittedRange {
-    /// The first entry.
+    /// The index of the first entry to apply.
     pub first: LogIndex,
-    /// The last entry.
+    /// The position of the last entry to apply.
     pub last: Position,
 }
 

@@ -74,7 +74,8 @@ impl LostTailRecovery {
         self.lost
     }
 
-    /// Whether a log whose last durable entry is of `term` holds all acknowledged entries again.
+    /// Whether the recovery is complete: a log whose last durable entry is of `term` has regained every entry that the
+    /// member had acknowledged.
     pub(crate) const fn is_over(&self, term: Term) -> bool {
         self.lost.is_recovered_by(term)
     }

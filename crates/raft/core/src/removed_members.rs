@@ -27,7 +27,7 @@ impl RemovedMembers {
         self.0.contains_key(&node)
     }
 
-    /// Starts notifying `node`, which the entry at `removal` removed.
+    /// Starts notifying `node` that the log entry at `removal` has removed it, for at most `ticks` ticks.
     pub(crate) fn begin(&mut self, node: NodeId, removal: LogIndex, ticks: u32) {
         self.0.entry(node).or_insert(RemovedMember { removal, ticks_left: ticks, told_in: None });
     }
@@ -37,7 +37,7 @@ impl RemovedMembers {
         self.0.remove(&node);
     }
 
-    /// Counts a tick and returns the members whose timeout has expired.
+    /// Advances by one tick, and returns the removed members whose notification has timed out.
     pub(crate) fn tick(&mut self) -> Vec<NodeId> {
         for removed_member in self.0.values_mut() {
             removed_member.ticks_left = removed_member.ticks_left.saturating_sub(1);

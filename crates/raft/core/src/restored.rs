@@ -58,14 +58,15 @@ pub enum RestoreError {
         /// The last entry of the log.
         last: LogIndex,
     },
-    /// The term boundaries are not in order or don't lead from the anchor to the last entry.
+    /// The first positions of the terms (`RestoredState::terms`) are out of order, or don't span the log from its
+    /// compaction point to its last entry.
     #[error("the log's term boundaries are out of order, or don't span from the compaction point to the last entry")]
     Terms,
     /// The entries in `RestoredState::tail` don't match the end of the log: there is a gap, a wrong term, or a broken
     /// digest chain.
     #[error("the entry headers after the applied entry are incomplete at {index}")]
     Tail {
-        /// The first entry that is missing or doesn't fit.
+        /// The index of the first entry that is missing from `RestoredState::tail`, or doesn't match the log.
         index: LogIndex,
     },
     /// The log has entries of a later term than the hard state.
@@ -81,9 +82,9 @@ pub enum RestoreError {
          tell which of them were committed", lost.index
     )]
     Irrecoverable {
-        /// The member.
+        /// The member that can't recover its lost log tail.
         id: NodeId,
-        /// The lost entries.
+        /// The record of the entries lost from the end of the log.
         lost: LostLogTail,
     },
     /// The restored configuration comes from an entry that the state machine hasn't applied.

@@ -21,10 +21,10 @@ pub struct Snapshot {
     pub membership_index: LogIndex,
 }
 
-/// A leader's offer of a snapshot, repeated with every heartbeat until the follower's log covers `least`.
+/// A leader's offer of a snapshot, repeated with every heartbeat until the follower's log reaches the position `least`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct SnapshotOffer {
-    /// The leader.
+    /// The leader that offers the snapshot.
     pub from: NodeId,
     /// The earliest log position that the snapshot has to cover. The leader can send all later entries from its log.
     pub least: PositionWithDigest,

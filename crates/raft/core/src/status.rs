@@ -73,7 +73,7 @@ pub struct ProgressStatus {
     pub inflight_bytes: u64,
     /// Ticks since the leader last heard from the follower.
     pub silent_ticks: u32,
-    /// The entry whose payload the follower waits for.
+    /// The entry that the follower can't append until its payload has arrived, if any.
     pub waiting_for: Option<LogIndex>,
 }
 

@@ -17,9 +17,9 @@ pub enum SuccessorIneligibility {
     Silent,
     /// The member lost acknowledged entries, and doesn't campaign.
     Fenced,
-    /// The member lacks entries, or its progress is unknown.
+    /// The member lacks required log entries, or the leader doesn't know how far its log reaches.
     Behind,
-    /// The member holds the required entries, but waits for the payload of a later one.
+    /// The member has the required log entries, but is waiting for the payload of a later entry.
     WaitingForPayload,
 }
 
@@ -56,10 +56,10 @@ impl Status {
     }
 }
 
-/// The live voters among `followers`, best first.
+/// Returns the live voters among `followers`, ordered by how soon they could take over as leader.
 ///
-/// Among equal logs, the target of a running transfer comes first: it may be campaigning already, and a second
-/// candidate could split the vote.
+/// Among voters with equally long logs, `target` comes first: the target of a running transfer may be campaigning
+/// already, and a second candidate could split the vote.
 pub(crate) fn ranked(
     membership: &Membership,
     followers: impl Iterator<Item = (NodeId, ProgressStatus)>,

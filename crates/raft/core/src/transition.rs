@@ -5,14 +5,14 @@ use blockraft_types::message::CampaignReason;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RoleTransition {
-    /// Keep the role.
+    /// Stay in the current role.
     Stay,
-    /// Follow in the current term; `leader` is set if known.
+    /// Become a follower in the current term; `leader` is set if known.
     Follow { leader: Option<NodeId> },
     /// Start a pre-vote, to learn whether an election could be won.
     PreCampaign,
     /// Ask for votes in the next term.
     Campaign { reason: CampaignReason },
-    /// Lead the current term.
+    /// Become the leader of the current term.
     Lead,
 }

@@ -43,7 +43,7 @@ pub(crate) enum ApplyThread {
 /// A state machine and its queue of pending jobs, which [`run`](Self::run) executes.
 #[derive(Default)]
 pub struct ApplyQueue {
-    /// `None` once the state machine has stopped or failed.
+    /// The worker that runs the state machine; `None` once the state machine has stopped or failed.
     applier: Mutex<Option<Box<dyn ApplyWorker>>>,
     jobs: Mutex<VecDeque<StateMachineJob>>,
     changed: Notify,
@@ -106,7 +106,8 @@ pub(crate) trait ApplyWorker: Send {
 
 /// Holds the state machine while the apply thread is idle, so that the driver loop can use it.
 pub(crate) struct IdleApplierSlot {
-    /// `None` while the thread works, and once the state machine has stopped or failed.
+    /// The worker that runs the state machine; `None` while the apply thread is using it, and once the state machine
+    /// has stopped or failed.
     applier: Option<Box<dyn ApplyWorker>>,
     /// The number of unfinished jobs sent to the apply thread. The loop applies entries itself only while this is zero,
     /// to keep them in order.
@@ -116,7 +117,7 @@ pub(crate) struct IdleApplierSlot {
 /// How an apply thread exits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ApplyThreadExit {
-    /// Queued entries are applied and flushed.
+    /// The thread applies the queued entries and flushes the state machine before it exits.
     Graceful,
     /// Queued entries are discarded, and applied after the next start.
     Abrupt,
@@ -134,11 +135,11 @@ pub(crate) enum StateMachineJob {
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub enum ApplyJob<'a> {
-    /// Applying these entries.
+    /// Apply these entries to the state machine.
     Apply(&'a ApplyRange),
-    /// Installing a snapshot.
+    /// Install a snapshot in the state machine.
     Install,
-    /// Flushing.
+    /// Flush the state machine to disk.
     Flush,
 }
 
@@ -314,11 +315,11 @@ struct EntryApplier<SM: StateMachine, E: Send + 'static> {
     flushing: Option<JoinHandle<bool>>,
 }
 
-/// Where the flush before a compaction runs.
+/// Which thread flushes the state machine before a log compaction.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum FlushMode {
     InPlace,
-    /// On the thread `flush`, if the state machine allows it.
+    /// Flush on the background thread `flush`, if the state machine allows it.
     InBackground,
 }
 

@@ -25,7 +25,8 @@ impl TickClock {
     pub(crate) fn due(&mut self, now: Instant) -> u32 {
         let Some(late) = now.checked_duration_since(self.next) else { return 0 };
         let due = u32::try_from(late.as_nanos() / self.tick.as_nanos()).unwrap_or(u32::MAX - 1) + 1;
-        // If the next tick is beyond the range of an `Instant`, the fixed origin is abandoned.
+        // Schedule the next tick a whole number of intervals later, to avoid drift. If that overflows `Instant`,
+        // schedule it one interval from now.
         self.next =
             self.tick.checked_mul(due).and_then(|ticks| self.next.checked_add(ticks)).unwrap_or(now + self.tick);
         due.min(self.per_pause_max)

@@ -1,7 +1,8 @@
 //! Decides when the log is compacted, and how far.
 //!
-//! The state machine is flushed first. Then the log drops entries that every member holds, and the oldest of the
-//! others. It does so in small steps, because appends wait while a log store deletes entries.
+//! The state machine is flushed first. Then the log drops the entries that every member has stored, and the oldest of
+//! those that some member still lacks. It does so in small steps, because appends wait while a log store deletes
+//! entries.
 
 use std::collections::VecDeque;
 
@@ -13,7 +14,7 @@ use crate::config::CompactionPolicy;
 #[derive(Debug)]
 pub(crate) struct LogCompactionTracker {
     configured: CompactionPolicy,
-    /// The configured policy, lowered to fit `limit`.
+    /// The compaction policy in effect: `configured`, with its thresholds lowered to fit the log size limit `limit`.
     policy: CompactionPolicy,
     /// Maximum size of the log in bytes, from `AppendGate::log_bytes_max`.
     limit: Option<u64>,
@@ -38,7 +39,7 @@ pub(crate) struct LogCompactionTracker {
 /// How far the log may be compacted at all, and how far without forcing any member to fetch a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct CompactionLimits {
-    /// The last entry that may be dropped.
+    /// The last log entry that a compaction may drop.
     pub(crate) limit: LogIndex,
     /// Every member holds the log up to here.
     pub(crate) held_by_all: LogIndex,
@@ -47,11 +48,12 @@ pub(crate) struct CompactionLimits {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum CompactionStep {
     Idle,
-    /// The state machine is being flushed. The gate wants the log compacted through `wanted`.
+    /// The state machine is being flushed before the compaction. `wanted` is the index through which the append gate
+    /// asked for the log to be compacted, if it did.
     Flushing {
         wanted: Option<LogIndex>,
     },
-    /// The log is dropping entries, step by step.
+    /// The log store is deleting old entries, a limited number at a time.
     Compacting {
         through: LogIndex,
     },
@@ -204,7 +206,8 @@ impl LogCompactionTracker {
         self.policy.entries_max < self.entries() || self.bytes > self.policy.bytes_max
     }
 
-    /// If the log exceeds its limits, returns the last entry that the policy doesn't keep for lagging members.
+    /// If the log exceeds the compaction policy's limits, returns the last entry that isn't among the recent ones kept
+    /// for lagging members.
     pub(crate) fn excess(&self) -> Option<LogIndex> {
         self.is_exceeded().then(|| self.before_window())
     }
@@ -320,7 +323,8 @@ impl LogCompactionTracker {
 pub(crate) const STEP_BYTES: u64 = 4 << 20;
 const STEP_ENTRIES: u64 = 8_192;
 
-/// The approximate overhead of an entry in a log store, besides its body. It limits the number of small entries.
+/// The approximate overhead of an entry in a log store besides its body, in bytes. Used to derive a maximum number of
+/// entries from a size limit.
 const ENTRY_BYTES_MIN: u64 = 128;
 
 /// The default limit on the bytes of unapplied entries, if the gate sets no log size limit. Twice the policy's

@@ -35,9 +35,10 @@ pub struct MemberHealthReport {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct LeadershipHints {
     pub(crate) priority: i32,
-    /// The target of the last explicit leadership transfer, and the term for which it stays leader.
+    /// The target of the last leadership transfer that an operator requested, and the term for which it stays leader
+    /// regardless of priorities.
     pub(crate) leader: Option<(NodeId, Term)>,
-    /// Set by the loop: whether another member has reported a different priority.
+    /// Set by the driver loop: whether another member has reported a leader priority that differs from this member's.
     pub(crate) priorities_differ: bool,
 }
 
@@ -47,7 +48,7 @@ pub(crate) struct LeadershipHints {
 pub enum LeaderLagLimit {
     /// Three seconds. The limit is short because requests on all members wait for the leader's state machine.
     Standard,
-    /// This number of ticks.
+    /// The leader's state machine may lag for at most this many ticks.
     Ticks(u64),
     /// No limit: the state machine is paused on purpose, and no other member waits for it. The time spent paused
     /// doesn't count as lag afterwards either.
@@ -132,7 +133,7 @@ impl PeerHealthReports {
         self.members.contains_key(&node) && self.may_be_ready(node)
     }
 
-    /// Like [`is_ready`](Self::is_ready), but also true for a member without a report.
+    /// Like [`is_ready`](Self::is_ready), but also true for a member that hasn't sent a health report.
     pub(crate) fn may_be_ready(&self, node: NodeId) -> bool {
         let is_ready = |ReceivedHealthReport { tick, condition, lag, .. }: &ReceivedHealthReport| {
             !condition.declines_leadership && 3 * lag.age(*tick) <= self.tolerance

@@ -14,13 +14,13 @@ use thiserror::Error;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[error("node {from} has the digest {theirs:?} at entry {position}, this log has {ours:?}: {finding}")]
 pub struct LogContradiction {
-    /// The leader that sent the other digest.
+    /// The leader whose digest differs from the local one.
     pub from: NodeId,
-    /// The position of the difference. Earlier entries may differ as well.
+    /// The log position at which the two digests differ. Earlier entries may differ as well.
     pub position: Position,
-    /// The digest of the local log.
+    /// The local log's chain digest at `position`.
     pub ours: ChainDigest,
-    /// The digest of the leader.
+    /// The leader's chain digest at `position`.
     pub theirs: ChainDigest,
     /// The result of the check of the local log.
     pub finding: LogCheckResult,

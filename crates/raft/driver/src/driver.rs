@@ -63,7 +63,7 @@ pub struct DriverParts<SM: StateMachine, G: AppendGate> {
     /// The newest configuration applied by the state machine, or the initial configuration of the group. Later
     /// configurations are read from the log. [`StateMachine::stored_membership`] takes precedence.
     pub membership: Membership,
-    /// The index of the entry with `membership`; zero for the initial configuration.
+    /// The index of the log entry that contains `membership`; zero for the initial configuration.
     pub membership_index: LogIndex,
     /// The log's size in consecutive sections: each item is a section's last index and the total size of its entry
     /// bodies. If this is empty, the driver reads the log to measure it.

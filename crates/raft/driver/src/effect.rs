@@ -21,7 +21,7 @@ pub enum Effect {
         to: NodeId,
         /// The message.
         message: Message,
-        /// The bodies of the entries.
+        /// The bodies of the log entries in `message`, if it is an append.
         bodies: Vec<Bytes>,
     },
     /// Make the batch durable, after all earlier batches; respond with [`Persisted`](crate::ReplicaEvent::Persisted).
@@ -35,7 +35,7 @@ pub enum Effect {
     /// After all earlier batches, drop all entries of the log and restart it after `anchor`. There is no direct
     /// response: the next effect for the log is a batch, whose receipt also confirms the reset.
     Reset {
-        /// The new start of the log.
+        /// The point after which the emptied log begins.
         anchor: Anchor,
     },
     /// Read entries back, for a follower that is far behind or to check the local log; respond with
@@ -43,9 +43,9 @@ pub enum Effect {
     ReadEntries {
         /// The id of the read request.
         request: LogReadId,
-        /// The first entry.
+        /// The index of the first entry to read.
         first: LogIndex,
-        /// The last entry.
+        /// The index of the last entry to read.
         last: LogIndex,
         /// As in [`LogReader::entries`](blockraft_log::LogReader::entries).
         bytes_max: u64,
@@ -57,7 +57,7 @@ pub enum Effect {
     Accepted {
         /// The proposal's ticket.
         ticket: ProposalTicket,
-        /// The position in the log.
+        /// The log position of the proposal's entry.
         position: Position,
     },
     /// The proposal is not in the log and never will be.
@@ -73,7 +73,7 @@ pub enum Effect {
     ReadSafe {
         /// The read request's ticket.
         ticket: ReadTicket,
-        /// The index to wait for.
+        /// The log index that must be applied before the read is served.
         index: LogIndex,
     },
     /// This member can't provide a read index for the request.
@@ -108,9 +108,9 @@ pub enum Effect {
 /// A range of entries to apply, all committed and durable on this member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ApplyRange {
-    /// The first entry.
+    /// The index of the first entry to apply.
     pub first: LogIndex,
-    /// The last entry.
+    /// The position of the last entry to apply.
     pub last: Position,
     /// The entries, or `None` if some aren't in memory and the range must be read from the log.
     pub entries: Option<Vec<Entry>>,
@@ -131,26 +131,26 @@ pub enum DriverAlarm {
     Core(CoreAlarm),
     /// A member sent an append with an entry body that doesn't match the entry's metadata. The append was dropped.
     ForeignBody {
-        /// The sender.
+        /// The member that sent the append.
         from: NodeId,
-        /// The entry.
+        /// The position of the entry whose body doesn't match.
         position: Position,
     },
     /// Entries for a follower couldn't be read from the log, or differ from the entries that the core expected. No
     /// append was sent. Raised at most once a minute.
     UnreadableRange {
-        /// The follower.
+        /// The follower that needs the entries.
         to: NodeId,
-        /// The first entry.
+        /// The index of the first entry that was to be read.
         first: LogIndex,
-        /// The error.
+        /// A description of the error.
         what: String,
     },
     /// A compaction found a damaged entry. A later compaction drops the entry.
     UnreadableEntry {
-        /// The entry.
+        /// The index of the damaged entry.
         index: LogIndex,
-        /// The error.
+        /// A description of the error.
         what: String,
     },
     /// The oldest persist batch has been in flight for at least the longest election timeout.
@@ -158,7 +158,7 @@ pub enum DriverAlarm {
     /// The leader asks another voter to take over, because the leader can't store payloads, its log stays full or is
     /// damaged, or its state machine is far behind that voter's.
     ObstructedLeader {
-        /// The voter that is asked.
+        /// The voter that is asked to take over as leader.
         to: NodeId,
     },
     /// The log has a configuration that the state machine isn't known to

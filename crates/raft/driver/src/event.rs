@@ -81,14 +81,14 @@ pub enum ReplicaEvent<E> {
     },
     /// The log was compacted and synced.
     Compacted {
-        /// The new start of the log.
+        /// The point after which the compacted log begins.
         anchor: Anchor,
     },
     /// The log wasn't compacted, because the last entry to drop is damaged.
     CompactionRefused {
         /// The damaged entry.
         index: LogIndex,
-        /// The error.
+        /// A description of the error.
         what: String,
     },
     /// The transport has a connection to the peer.

@@ -71,7 +71,7 @@ pub struct SurvivorState {
     beyond_log: Option<Position>,
     /// The chain digest at `last`.
     chain: ChainDigest,
-    /// The configuration at the state machine's position.
+    /// The configuration in effect at the last entry that the state machine has applied.
     committed_membership: Membership,
     /// The configurations in the log after `committed_membership`, oldest first.
     later_memberships: Vec<Membership>,
@@ -86,7 +86,7 @@ pub enum ForcedRecoveryPlan {
     Append(Box<ForcedRecoveryBatch>),
 }
 
-/// The batch that lets a survivor continue alone.
+/// The log write that makes the survivor of a forced recovery the group's only member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ForcedRecoveryBatch {
     /// The survivor's term and vote after the recovery.
@@ -97,26 +97,26 @@ pub struct ForcedRecoveryBatch {
     pub removed: BTreeSet<NodeId>,
 }
 
-/// Why a member can't continue alone.
+/// Why a forced recovery on this member is refused.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum ForcedRecoveryRefusal {
     /// This node isn't a member of the active configuration, so the group can't continue from its log.
     #[error("node {node} is not a member of the group, according to its own log")]
     NotAMember {
-        /// The member.
+        /// The node on which the forced recovery was attempted.
         node: NodeId,
     },
     /// The active configuration records a different incarnation (data directory) for this member.
     #[error("the members have recorded a different data directory for node {node}")]
     OtherIncarnation {
-        /// The member.
+        /// The member on which the forced recovery was attempted.
         node: NodeId,
     },
     /// The survivor was listed as lost, which is allowed only if it is the only member.
     #[error("node {node} is the survivor, so it can't be listed as lost")]
     SurvivorLost {
-        /// The survivor.
+        /// The surviving member, on which the forced recovery was attempted.
         node: NodeId,
     },
     /// A node listed as lost isn't a member: it was removed before, or never added.
@@ -130,7 +130,7 @@ pub enum ForcedRecoveryRefusal {
     ImplausibleLost {
         /// The node that was listed as lost.
         node: NodeId,
-        /// The highest id that the survivor knows of.
+        /// The highest node id that the surviving member knows of.
         known: NodeId,
     },
     /// No recovery is needed: the remaining voters can still elect a leader.
@@ -140,7 +140,7 @@ pub enum ForcedRecoveryRefusal {
         names(voters)
     )]
     QuorumLeft {
-        /// The remaining voters whose logs have lost no entries.
+        /// The voters that weren't listed as lost, and whose logs have lost no entries.
         voters: BTreeSet<NodeId>,
     },
     /// The survivor's log lost its tail, and other voters may still hold the lost entries.
@@ -151,15 +151,15 @@ pub enum ForcedRecoveryRefusal {
         names(voters)
     )]
     HeldByOthers {
-        /// The survivor.
+        /// The surviving member, on which the forced recovery was attempted.
         node: NodeId,
-        /// The other voters not named as lost.
+        /// The voters, other than the survivor, that the operator didn't list as lost.
         voters: BTreeSet<NodeId>,
     },
     /// The recovery's new term would overflow a `u64`.
     #[error("the term can't be increased beyond {term}")]
     NoTermLeft {
-        /// The highest term seen.
+        /// The highest term that the surviving member has seen.
         term: Term,
     },
 }

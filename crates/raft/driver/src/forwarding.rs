@@ -10,7 +10,7 @@ use crate::gate::GateRefusal;
 use crate::proposal::{ProposalRejection as DriverNotProposed, ProposeError};
 use crate::status::RoleStatus;
 
-/// The destination of a batch.
+/// Where a batch of commands is sent to be proposed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ForwardRoute {
     /// This node leads: the batch is proposed here, in this term or not at all.

@@ -58,7 +58,8 @@ pub trait AppendGate: Send + 'static {
     /// isn't short of space.
     fn compaction_wanted(&self) -> Option<LogIndex>;
 
-    /// The entry through which a compaction would free much space that isn't needed yet; `None` by default.
+    /// The entry through which the gate suggests compacting the log, because that would free a lot of storage space,
+    /// though not urgently; `None` by default.
     ///
     /// Unlike [`compaction_wanted`](Self::compaction_wanted), this waits for members that lack the entry, for up to
     /// [`ticks_max`](crate::config::CompactionPolicy::ticks_max).
@@ -128,7 +129,8 @@ pub trait AppendGate: Send + 'static {
     #[doc(hidden)]
     fn begin_turn(&mut self) {}
 
-    /// Follows each [`begin_turn`](Self::begin_turn), before the loop sleeps or stops.
+    /// Called after each [`begin_turn`](Self::begin_turn), once the driver loop has handled the batch of events and
+    /// before it sleeps or stops.
     #[doc(hidden)]
     fn end_turn(&mut self) {}
 }
@@ -192,10 +194,10 @@ pub struct AppendGateUpdates {
 /// Whether the driver should ask the gate again about the appends that wait for admission.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum HeldAppendRecheck {
-    /// The gate's decision would be the same.
+    /// There is no need to ask again: the gate's decision about the waiting appends would be the same.
     #[default]
     Unchanged,
-    /// Ask again.
+    /// The driver should ask the gate again whether the waiting appends may enter the log.
     Recheck,
 }
 
@@ -206,19 +208,19 @@ pub enum LogEvent<'a> {
     /// The entries are queued behind others that wait for admission. The gate may already fetch their missing payloads.
     /// No lease is taken.
     Held {
-        /// The entries, contiguous.
+        /// The queued entries, with consecutive indexes.
         entries: &'a [Entry],
     },
     /// The entries, waiting or admitted, won't enter the log after all: the leader changed, they are duplicates, or the
     /// queue overflowed. Their leases in the *admitted* stage end. An entry that is already in the log keeps its lease
     /// in the *appended* stage.
     Dropped {
-        /// The entries, contiguous.
+        /// The dropped entries, with consecutive indexes.
         entries: &'a [Entry],
     },
     /// The entries are in the log now and on their way to the disk.
     Appended {
-        /// The entries, contiguous.
+        /// The appended entries, with consecutive indexes.
         entries: &'a [Entry],
     },
     /// The entry at `from` and all later entries were removed from the log. Their leases in the *appended* stage end,
@@ -260,7 +262,7 @@ pub enum LogEvent<'a> {
     ProposalAccepted {
         /// The proposal's ticket.
         ticket: ProposalTicket,
-        /// The position in the log.
+        /// The log position of the proposal's entry.
         position: Position,
     },
     /// A proposal, admitted or waiting, didn't enter the log, or left the log before being written to disk: the lease

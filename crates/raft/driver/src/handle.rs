@@ -94,7 +94,8 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         self.clone().propose_with_backpressure(Some(term), body, None)
     }
 
-    /// Like [`propose_in`](Self::propose_in), but resolves at the commit, without waiting for the state machine.
+    /// Like [`propose_in`](Self::propose_in), but resolves as soon as the entry is committed, without waiting for the
+    /// state machine to apply it.
     #[doc(hidden)]
     pub async fn commit_in(&self, term: Term, body: Bytes) -> Result<CommittedProposal<()>, ProposeError>
     where
@@ -348,7 +349,8 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         }
     }
 
-    /// Whether `node` has reported a full log or a long lag to this member. At most a tick old.
+    /// Whether `node` has reported to this member that its log is full, or that its state machine has been lagging for
+    /// long. The result is at most a tick old.
     #[doc(hidden)]
     #[must_use]
     pub fn is_unfit_to_lead(&self, node: NodeId) -> bool {

@@ -17,7 +17,7 @@ pub(crate) struct HeldAppends {
     dropped: u64,
 }
 
-/// An append whose first entry isn't admitted yet.
+/// An append message that waits because the gate hasn't admitted its first entry yet.
 #[derive(Debug)]
 pub(crate) struct HeldAppend {
     /// The append message without its entries. Its `prev` is the position just before the first of `entries`.
@@ -76,7 +76,7 @@ impl HeldAppends {
         if append.prev.index == self.last_index() && fits { AppendAction::Queue } else { AppendAction::Drop }
     }
 
-    /// Adds an append behind the others.
+    /// Adds an append from the leader `from` to the back of the queue.
     pub(crate) fn push(&mut self, from: NodeId, append: HeldAppend) {
         assert!(!append.entries.is_empty(), "a held append must have entries");
         self.stream = Some(AppendStream { term: append.start.term, epoch: append.start.stream, from });

@@ -31,7 +31,8 @@ pub struct HighWaterMark {
     pub term: Term,
     /// The member's vote in that term, as far as known.
     pub voted_for: Option<NodeId>,
-    /// The last entry of the member's log, or the last entry known to be durable there in that term.
+    /// A log index that the member has made durable: the end of its log if the mark was read from its own disk, or else
+    /// the last entry known to be durable there in `term`.
     pub index: LogIndex,
 }
 

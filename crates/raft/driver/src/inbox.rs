@@ -49,7 +49,7 @@ struct InboxQueue<O, E> {
     ended: bool,
 }
 
-/// The number and size of the waiting items of one kind.
+/// The number and total size in bytes of the queued items of one kind, such as peers' messages.
 #[derive(Clone, Copy, Debug, Default)]
 struct InboxLoad {
     items: usize,

@@ -23,7 +23,7 @@ enum DiskStallState {
     #[default]
     Untold,
     Told,
-    /// The stall has been reported to the core.
+    /// The disk stall has been reported to the consensus core.
     GivenUp,
 }
 

@@ -72,7 +72,8 @@ impl LeaderPreference {
         }
     }
 
-    /// Starts the probation of `node` again.
+    /// Restarts the probation of `node`: the period for which it must be fit and up to date before leadership is
+    /// transferred to it.
     pub(crate) fn restart_probation(&mut self, node: NodeId) {
         self.candidates.remove(&node);
     }
@@ -126,14 +127,15 @@ impl LeaderPreference {
         self.candidates.get(&node).map(|candidate| candidate.fit_since).filter(|since| *since <= now)
     }
 
-    /// The tick at which the probation of `node` ends, if at most one initial probation period is left.
+    /// Returns the tick at which the probation of `node` ends, or `None` if more than one undoubled probation period is
+    /// left. A voter must pass its probation before leadership is transferred to it.
     fn near_end_of_probation(&self, now: u64, node: NodeId, reports: &PeerHealthReports) -> Option<u64> {
         let doublings = self.failures.get(&node).map_or(0, |count| DOUBLINGS_MAX.min(*count));
         Some(self.fit_since(now, node)? + (reports.tolerance << doublings))
             .filter(|end| *end <= now + reports.tolerance)
     }
 
-    /// Notes that this leader asks `to` to take over because of its priority.
+    /// Records that this leader is transferring leadership to `to`, because `to` has a higher priority.
     pub(crate) fn begin_transfer(&mut self, to: NodeId) {
         self.count_failure(to);
         self.restart_probation(to);

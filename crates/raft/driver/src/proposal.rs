@@ -44,7 +44,7 @@ pub enum ProposalRejection {
     /// This member is not the leader.
     #[error("this member does not lead")]
     NotLeader,
-    /// The proposal was meant for another term than the present one.
+    /// The proposal was restricted to a term other than the current one.
     #[error("the proposal was made for a term other than the current term {term}")]
     OtherTerm {
         /// The member's present term.

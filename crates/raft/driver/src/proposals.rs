@@ -62,7 +62,7 @@ struct PendingProposal<W> {
 }
 
 impl<W> PendingProposals<W> {
-    /// An empty table.
+    /// Creates a table without any pending proposals.
     #[must_use]
     pub const fn new() -> Self {
         Self { open: SortedQueueMap::new(), applied_term: Term(0) }

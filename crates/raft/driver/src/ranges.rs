@@ -99,7 +99,8 @@ impl PendingAppendRanges {
         AppendRangeStep::Read { request, to, first, last, bytes_max }
     }
 
-    /// Handles the result of a read. Returns `None` for a read that no range waits for any more.
+    /// Handles the result of reading entries from the log for an append. Returns `None` if no pending append waits for
+    /// that read any more.
     pub(crate) fn read(
         &mut self,
         request: LogReadId,
@@ -142,7 +143,7 @@ impl PendingAppendRanges {
         })
     }
 
-    /// Forgets a read that won't be performed.
+    /// Forgets a request to read log entries that won't be performed.
     pub(crate) fn cancel(&mut self, request: LogReadId) {
         self.reading.remove(&request);
     }

@@ -114,7 +114,7 @@ struct Proposal {
 /// Backpressure state for a log that is at or near its size limit.
 #[derive(Debug, Default)]
 struct LogBackpressure {
-    /// The tick since which the log has been nearly full.
+    /// The tick since which the log has been near its size limit; `None` while it isn't.
     full_since: Option<u64>,
     /// Whether the first waiting append is blocked by the log's size limit, rather than by the gate.
     holds_appends: bool,

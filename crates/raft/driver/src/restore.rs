@@ -8,7 +8,7 @@ use thiserror::Error;
 /// The state from which a member starts.
 #[derive(Debug)]
 pub struct PersistedState<'a> {
-    /// The member.
+    /// The id of the member that is starting.
     pub node: NodeId,
     /// The member's group.
     pub group: GroupId,
@@ -53,7 +53,8 @@ pub enum RestoreFailure {
         /// Where the log begins.
         anchor: Position,
     },
-    /// The log has another entry at the state machine's position: log and state machine don't belong together.
+    /// The log's entry at the state machine's applied position isn't the one that was applied, so the log and the state
+    /// machine don't belong together.
     #[error(
         "the state machine is at {applied}, but the log has another entry there; \
          a program that was installing a snapshot must call `reconcile` first"
@@ -65,17 +66,17 @@ pub enum RestoreFailure {
     /// The log can't be read back.
     #[error("the log of group {group} can't be read back")]
     Unreadable {
-        /// The group.
+        /// The group whose log can't be read.
         group: GroupId,
-        /// The error of the store.
+        /// The log store's error.
         source: ReadError,
     },
     /// The parts of the log contradict each other.
     #[error("the log of group {group} is inconsistent")]
     Inconsistent {
-        /// The group.
+        /// The group whose log is inconsistent.
         group: GroupId,
-        /// The reason.
+        /// The inconsistency that was found in the log.
         source: RestoreError,
     },
 }
@@ -96,25 +97,25 @@ pub enum LogStateAlignmentError {
     /// The log can't be loaded.
     #[error("the log of group {group} can't be loaded")]
     Load {
-        /// The group.
+        /// The group whose log can't be loaded.
         group: GroupId,
-        /// The error of the store.
+        /// The log store's error.
         source: LoadError,
     },
     /// The entry at the state machine's applied position can't be read.
     #[error("the log of group {group} can't be read back")]
     Read {
-        /// The group.
+        /// The group whose log can't be read.
         group: GroupId,
-        /// The error of the store.
+        /// The log store's error.
         source: ReadError,
     },
     /// The log can't be reset.
     #[error("the log of group {group} can't be reset")]
     Reset {
-        /// The group.
+        /// The group whose log can't be reset.
         group: GroupId,
-        /// The error of the store.
+        /// The log store's error.
         source: ResetError,
     },
 }

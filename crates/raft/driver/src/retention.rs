@@ -5,11 +5,13 @@ use blockraft_types::{Entry, EntryKind, LogIndex};
 use crate::effect::DriverAlarm;
 use crate::gate::SnapshotSupport;
 
-/// Limits compaction for a gate without snapshots, and raises alarms about the consequences.
+/// Limits log compaction if the application provides no snapshots, and raises alarms when the log grows too long or a
+/// snapshot is needed as a result.
 #[derive(Debug)]
 pub(crate) struct LogRetentionLimiter {
     snapshots: SnapshotSupport,
-    /// Whether the log may have the only copy of a configuration.
+    /// Whether to track configuration entries, because the log may have the only stored copy of the group's
+    /// configuration.
     watches_memberships: bool,
     /// The index of the first configuration entry that may be stored nowhere but in the log.
     membership: Option<LogIndex>,
@@ -55,8 +57,8 @@ impl LogRetentionLimiter {
         held_by_all.min(before_membership)
     }
 
-    /// Returns an alarm, if one is due, for a log that exceeds its limits. The policy would drop the entries through
-    /// `excess`.
+    /// Handles a log that exceeds its limits, so that the compaction policy would drop the entries through `excess`.
+    /// Returns an alarm if some of those entries must be kept, unless that alarm was raised recently.
     pub(crate) fn exceeded(&mut self, now: u64, excess: LogIndex, held_by_all: LogIndex) -> Option<DriverAlarm> {
         let floor = self.floor(held_by_all);
         (floor < excess && is_due(&mut self.next_long_log, now)).then(|| {

@@ -52,9 +52,9 @@ pub struct RollbackCheck {
      the node by a new one", remembered.term, vote(*remembered), remembered.index, own.term, own.index
 )]
 pub struct RolledBack {
-    /// The node.
+    /// The node whose data was rolled back.
     pub node: NodeId,
-    /// The peer with the higher mark.
+    /// The peer that remembers a higher high-water mark than the node's disks show.
     pub by: NodeId,
     /// The high-water mark that the peer remembers for this node.
     pub remembered: HighWaterMark,
@@ -70,7 +70,7 @@ impl RollbackCheck {
         Self { node, own, awaited: others, responded: BTreeSet::new() }
     }
 
-    /// The members that have yet to respond.
+    /// The members that haven't yet reported the high-water mark that they remember for this node.
     pub fn awaited(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.awaited.iter().copied()
     }

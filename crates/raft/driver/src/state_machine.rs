@@ -120,13 +120,13 @@ pub type BackgroundFlush = Box<dyn FnOnce() -> Result<Anchor, FlushError> + Send
 
 /// An entry that couldn't be applied.
 ///
-/// The member stops: without the entry, its state would differ from the others.
+/// The member stops: without the entry, its state would differ from that of the other members.
 #[derive(Debug, Error)]
 #[error("entry {index} can't be applied")]
 pub struct ApplyError {
-    /// The entry.
+    /// The index of the entry that couldn't be applied.
     pub index: LogIndex,
-    /// The error.
+    /// The state machine's error.
     pub source: Cause,
 }
 
@@ -138,7 +138,7 @@ pub struct ApplyError {
 pub struct SnapshotInstallError {
     /// The last entry covered by the snapshot.
     pub index: LogIndex,
-    /// The error.
+    /// The state machine's error.
     pub source: Cause,
 }
 
@@ -146,6 +146,6 @@ pub struct SnapshotInstallError {
 #[derive(Debug, Error)]
 #[error("the state machine can't be flushed")]
 pub struct FlushError {
-    /// The error.
+    /// The state machine's error.
     pub source: Cause,
 }

@@ -10,7 +10,8 @@ use blockraft_types::{GroupId, LogIndex, NodeId, Position, Role, Term};
 pub struct DriverStatus {
     /// The group.
     pub group: GroupId,
-    /// The consensus core: role, term, leader, positions, configuration, progress of the others.
+    /// The status of the consensus core: role, term, leader, log positions, configuration, and the replication progress
+    /// of the other members.
     pub core: Status,
     /// The number of entries in the log, excluding compacted ones.
     pub log_entries: u64,
@@ -24,15 +25,16 @@ pub struct DriverStatus {
     /// The number of appends dropped since the start, either while they waited for the gate or on arrival while others
     /// waited.
     pub held_dropped: u64,
-    /// Proposals that wait for the gate.
+    /// The number of proposals that are waiting for the append gate's check.
     pub waiting_proposals: usize,
     /// The number of outgoing appends that wait for their entries to be read from the log.
     pub range_reads: usize,
     /// The followers whose next entry this leader can't read from its log, each with the error.
     pub stranded: BTreeMap<NodeId, String>,
-    /// Persist batches on their way to the disk.
+    /// The number of batches of log writes that are submitted, but not yet durable.
     pub persists_inflight: usize,
-    /// How often the oldest persist batch was under way for at least the longest election timeout, since the start.
+    /// The number of times since the start that the oldest batch of log writes was pending for at least the longest
+    /// election timeout.
     pub persist_stalls: u64,
     /// The number of peer messages dropped since the start because the driver loop's queue was full.
     pub messages_dropped: u64,

@@ -72,22 +72,22 @@ pub enum StopReason {
     /// The local log and another member's log have different entries at the same term and index.
     #[error("the log contradicts that of another member")]
     LogContradicted {
-        /// The position, and the result of checking the local log.
+        /// The log position at which the entries differ, and the result of checking the local log.
         #[source]
         source: LogContradiction,
     },
-    /// The gate can't keep the payloads of entries any more; see
+    /// The append gate can no longer store the payloads of log entries; see
     /// [`DriverHandle::fail_gate`](crate::DriverHandle::fail_gate).
     #[error("the data that log entries depend on can't be stored")]
     GateFailed {
-        /// The error.
+        /// The error that was passed to `fail_gate`.
         #[source]
         source: Arc<dyn core::error::Error + Send + Sync>,
     },
     /// The member must no longer participate; see [`DriverHandle::fail_member`](crate::DriverHandle::fail_member).
     #[error("this member may no longer participate in the group")]
     MemberUnfit {
-        /// The reason.
+        /// The reason that was passed to `fail_member`.
         #[source]
         source: Arc<dyn core::error::Error + Send + Sync>,
     },

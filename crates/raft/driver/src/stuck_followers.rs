@@ -7,7 +7,8 @@ use blockraft_types::{LogIndex, NodeId};
 
 #[derive(Debug, Default)]
 pub(crate) struct StuckFollowers {
-    /// For each waiting follower and its entry, the tick at which the wait was first seen.
+    /// For each follower and the log entry whose payloads it is waiting for, the tick at which the leader first saw it
+    /// waiting.
     waits: BTreeMap<(NodeId, LogIndex), u64>,
 }
 

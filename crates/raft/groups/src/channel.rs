@@ -29,7 +29,7 @@ pub(crate) struct ChannelSender {
 #[derive(Debug, Default)]
 struct PendingTransfers {
     newest: u64,
-    /// The callers that wait for the peer to accept or refuse their transfer.
+    /// The callers that wait for the peer to accept or refuse their bulk transfer, by transfer number.
     waiting: BTreeMap<u64, oneshot::Sender<bool>>,
 }
 
@@ -137,7 +137,8 @@ impl ChannelReceiver {
         self.connection.strong_count() > 0
     }
 
-    /// Receives a piece of a frame of `length` bytes. A frame with a missing piece is dropped.
+    /// Handles one piece of frame number `number`, which has `length` bytes in total, and delivers the frame once it is
+    /// complete. A frame with a missing piece is dropped.
     pub(crate) fn take_piece(&mut self, number: u32, offset: usize, length: usize, piece: Bytes) {
         let arriving = self.arriving.take();
         if offset == 0 && piece.len() == length {
@@ -166,7 +167,8 @@ impl ChannelReceiver {
         self.long_header = Some((number, header));
     }
 
-    /// Queues a transfer for the member. `None` if its queue is full, or the long header is missing.
+    /// Queues a received bulk transfer for the local member. Returns `None` if the member's receive queue is full, or
+    /// if the transfer's header was sent separately (`has_long_header`) and hasn't arrived.
     pub(crate) fn take_transfer(&mut self, number: u64, has_long_header: bool, mut transfer: Bulk) -> Option<()> {
         if has_long_header {
             transfer.header = self.long_header.take_if(|(of, _)| *of == number)?.1;

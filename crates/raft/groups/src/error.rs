@@ -20,7 +20,7 @@ pub enum Error {
         /// The name of the group.
         group: String,
     },
-    /// The host stores another member of the group.
+    /// The host already stores a member of this group, with a different id than the requested one.
     #[error("this host stores member {stored} of the group `{group}`: use that id, or delete that member first")]
     #[non_exhaustive]
     OtherMember {

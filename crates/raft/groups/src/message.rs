@@ -48,7 +48,7 @@ pub(crate) struct DialRequest {
     pub(crate) to_address: String,
 }
 
-/// The response to a dial.
+/// A host's response to a dial, which is a request to open a channel to one of its members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum DialVerdict {
     Accepted(PeerIdentity),

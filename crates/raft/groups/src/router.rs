@@ -80,7 +80,8 @@ impl HostMessageRouter {
         }
     }
 
-    /// Handles a message from `host`. Returns `None` if the message is outdated.
+    /// Handles a control message from `host`. Returns `None` if the message is ignored, for example because its
+    /// connection or channel no longer exists.
     fn take_message(&self, host: NodeId, message: HostMessage, rest: Bytes) -> Option<()> {
         let mut state = self.state.lock();
         let link = state.links.get_mut(&host)?;
@@ -102,7 +103,8 @@ impl HostMessageRouter {
         Some(())
     }
 
-    /// Handles a transfer from `host`. Returns `None` if the transfer is outdated or unknown.
+    /// Handles a bulk transfer from `host`. Returns `None` if it is ignored, because its header isn't recognised or its
+    /// connection or channel no longer exists.
     fn take_transfer(&self, host: NodeId, Bulk { header, body }: Bulk) -> Option<()> {
         let (message, header) = HostMessage::decode(&header)?;
         let mut state = self.state.lock();

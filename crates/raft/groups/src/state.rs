@@ -58,7 +58,7 @@ pub(crate) struct DialState {
     pub(crate) address: PeerAddress,
     /// The host and the channel id of a dial that hasn't had a reply yet.
     pub(crate) pending: Option<(NodeId, ChannelId)>,
-    /// Why the last reply opened no channel.
+    /// Why the reply to the last dial of this peer didn't open a channel.
     pub(crate) failure: Option<String>,
 }
 

@@ -27,7 +27,7 @@ pub(crate) struct SendWindow {
     flow: Mutex<FlowControlState>,
 }
 
-/// The flow control state of a connection. Positions are byte totals since the connection began.
+/// The flow control state of a connection. `sent`, `marked` and `confirmed` are byte totals since the connection began.
 #[derive(Debug)]
 struct FlowControlState {
     sent: u64,
@@ -53,7 +53,7 @@ impl SendWindow {
         }
     }
 
-    /// Sends a small message at once. It may be lost.
+    /// Sends a small control message to the other host immediately, bypassing the send window. The message may be lost.
     pub(crate) fn tell(&self, message: &HostMessage) {
         let _may_be_lost = self.transport.send(self.host, message.encode(&[]));
     }
@@ -125,10 +125,10 @@ impl FlowControlState {
 /// The queueing delay above which the window shrinks: a small part of the shortest election timeout.
 const QUEUE_DELAY_MAX: Duration = Duration::from_millis(10);
 
-/// The smallest window. Sending it takes 52 ms at 10 Mbit/s.
+/// The minimum size of the send window, in bytes. Sending that much takes 52 ms at 10 Mbit/s.
 const LIMIT_MIN: u64 = 64 << 10;
 
-/// The largest window: below the 8 MiB that our transports queue for a peer.
+/// The maximum size of the send window, in bytes. It is below the 8 MiB that our transports queue for a peer.
 const LIMIT_MAX: u64 = 6 << 20;
 
 const MARK_INTERVAL_BYTES: u64 = LIMIT_MIN / 4;

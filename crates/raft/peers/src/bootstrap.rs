@@ -29,7 +29,7 @@ pub enum BootstrapResponse {
     },
 }
 
-/// The next step of an empty member.
+/// What a member with an empty storage should do next during bootstrap.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BootstrapDecision<K> {
     /// Join the cluster, with the identity from this member's response.

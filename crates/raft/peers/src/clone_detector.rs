@@ -41,7 +41,7 @@ impl ClonedMemberDetector {
         }
     }
 
-    /// Records that `peer` was sent its high-water mark.
+    /// Records that the process `peer` has asked for its high-water mark, and was sent it.
     pub(crate) fn asked(&self, peer: Peer) {
         remember(&mut self.requesters.lock(), peer);
     }
@@ -125,7 +125,8 @@ mod tests {
     #[test]
     fn of_two_processes_that_take_part_the_earlier_is_superseded() {
         let starts = ClonedMemberDetector::default();
-        // The process is killed and started again; its last messages may arrive late.
+        // Process 1 is killed and replaced by process 2. The last messages of process 1 may arrive after the first ones
+        // of process 2.
         for boot in [1, 1, 2, 1, 2] {
             starts.heard(start(boot));
         }

@@ -54,7 +54,8 @@ pub(crate) struct ReceivedBodyGuard {
 }
 
 impl ForwardedBodies {
-    /// Records a batch that this member is about to forward, unless it is small.
+    /// Records the body of a batch that this member is about to forward, so that the leader needn't send it back.
+    /// Returns `None` for a body below `OMITTED_BYTES_MIN`.
     pub(crate) fn sent(&self, counter: u64, body: &Bytes) -> Option<SentBodyGuard<'_>> {
         (body.len() >= OMITTED_BYTES_MIN).then(|| {
             let digest = BodyDigest::of(body);
@@ -63,7 +64,8 @@ impl ForwardedBodies {
         })
     }
 
-    /// Records a batch that `sender` has forwarded, unless it is small.
+    /// Records that `sender` has forwarded a batch with this body, so that appends to `sender` can omit it. Returns
+    /// `None` for a body below `OMITTED_BYTES_MIN`.
     pub(crate) fn received(self: &Arc<Self>, sender: NodeId, body: &Bytes) -> Option<ReceivedBodyGuard> {
         (body.len() >= OMITTED_BYTES_MIN).then(|| {
             self.received.lock().insert(BodyOrigin::of(sender, body));
@@ -71,7 +73,8 @@ impl ForwardedBodies {
         })
     }
 
-    /// Omits the bodies that `to` has forwarded from an append to it.
+    /// Removes from `message`, an append for the member `to`, the entry bodies that `to` has forwarded itself and
+    /// therefore already has.
     pub(crate) fn omit(&self, to: NodeId, message: &mut RaftMessage) {
         let Message::AppendEntries(append) = &mut message.message else { return };
         for (head, body) in append.heads.iter_mut().zip(&mut message.bodies) {
@@ -84,7 +87,8 @@ impl ForwardedBodies {
         }
     }
 
-    /// Fills in the omitted bodies of an append, or turns it into a probe if one of them is gone.
+    /// Fills in the entry bodies that the leader omitted from an append. If this member no longer has one of them,
+    /// turns the append into a probe instead.
     pub(crate) fn fill_in(&self, message: &mut RaftMessage) {
         let Message::AppendEntries(append) = &mut message.message else { return };
         let entries = append.heads.iter_mut().zip(&mut message.bodies);

@@ -35,7 +35,7 @@ pub struct AdmittedPeersTransport {
     policy: Option<Arc<dyn IdentityPolicy>>,
     versions: RangeInclusive<u16>,
     links: Mutex<BTreeMap<NodeId, GuardedConnection>>,
-    /// The peers whose next connection may come from a dial of this node.
+    /// The peers that this node has dialled, so that their next connection may be an outgoing one.
     dialled: Mutex<BTreeSet<NodeId>>,
     takeovers: Mutex<BTreeMap<NodeId, ConnectionTakeover>>,
 }
@@ -388,7 +388,7 @@ impl Transport for AdmittedPeersTransport {
 /// ordinary frames begin with `bR`.
 const MAGIC: &[u8] = b"bS";
 
-/// A greeting that asks for a response.
+/// The frame type of a greeting to which the peer must respond.
 const GREETING: u8 = 1;
 const RESPONSE: u8 = 2;
 const OTHER_INCARNATION: u8 = 3;

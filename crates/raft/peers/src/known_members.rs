@@ -234,7 +234,7 @@ pub fn membership_at_start(own: NodeId, applied: (LogIndex, Membership), log: Lo
     alone.map_or(applied, |(_, alone)| alone)
 }
 
-/// The nodes that still report this node's removal.
+/// Returns the nodes that have refused this node as removed within the last `REPORT_IS_CURRENT`.
 fn removal_reporters(peer_refusals: &RefusalTimes) -> BTreeSet<NodeId> {
     let reports = peer_refusals.iter().filter(|((_, why), _)| *why == IdentityRefusal::Removed);
     reports.filter(|(_, at)| at.elapsed() < REPORT_IS_CURRENT).map(|((by, _), _)| *by).collect()
@@ -250,7 +250,8 @@ fn is_quorum(membership: &Membership, counts: impl Fn(&NodeId) -> bool) -> bool 
 /// Why this process must exit, as reported by other nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum ExitReason {
-    /// The node was removed: the voters that don't report the removal aren't a majority.
+    /// This node was removed from the cluster. So many voters report the removal that the remaining ones aren't a
+    /// majority.
     #[error(
         "node {by} says that this node was removed from the cluster; to return, add it under a new id, with an empty \
          data directory"
@@ -259,7 +260,8 @@ pub enum ExitReason {
         /// A node reporting the removal.
         by: NodeId,
     },
-    /// Some nodes report a removal. The others would be a majority, but too few of them have been reachable for a while.
+    /// Some nodes report that this node was removed. The voters that don't report it would be a majority, but too few
+    /// of them have been reachable for a while.
     #[error(
         "node {by} says that this node was removed from the cluster, and this node hears no leader; keep its data \
          directory, and start it again if the leader still lists it as a member"
@@ -274,7 +276,7 @@ pub enum ExitReason {
          other process works, then delete the copy"
     )]
     Superseded {
-        /// A node reporting the other process.
+        /// A node that reports that another process runs as this node.
         by: NodeId,
     },
 }

@@ -95,7 +95,7 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
     }
 }
 
-/// The pause between two checks of a target that isn't ready.
+/// The pause between two checks whether the target of a leadership transfer is ready to take over.
 const PAUSE: Duration = Duration::from_millis(20);
 
 /// The maximum number of transfer attempts per request timeout. It is small because each failed attempt blocks all

@@ -17,7 +17,7 @@ use crate::requests::PeerRequests;
 /// Success: the members are as requested, and the configuration is committed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MemberChangeOutcome {
-    /// No change was necessary.
+    /// The membership was already as requested.
     AlreadySo,
     /// The members were changed.
     Changed,
@@ -35,7 +35,7 @@ pub enum MemberChangeError {
     /// The change isn't finished. A change that has begun continues by itself; repeat the request.
     #[error("not done within {within:?}: {reason}")]
     NotYet {
-        /// How long the node tried.
+        /// How long this node tried to complete the change.
         within: Duration,
         /// The most recent reason why the change had to wait.
         reason: MemberChangeBlocker,
@@ -160,5 +160,5 @@ const fn is_for_now(refusal: &MembershipChangeRefusal) -> bool {
     )
 }
 
-/// How long to wait for a new configuration before asking again.
+/// How long to wait for a new configuration before requesting the membership change again.
 const PAUSE: Duration = Duration::from_millis(100);

@@ -213,7 +213,7 @@ impl RemovalFence {
         }
     }
 
-    /// Whether a restart would lift the fence, because no write has succeeded yet.
+    /// Whether a restart would lift the fence, because it hasn't been written to the fence file yet.
     pub(crate) fn is_only_in_memory(&self) -> bool {
         self.is_up() && self.unwritten.lock().is_some()
     }

@@ -59,7 +59,7 @@ pub(crate) struct SharedPeerRequests<SM: StateMachine, G: AppendGate> {
     pub(crate) request_timeout: Duration,
     counter: AtomicU64,
     response_time: ResponseTimeEstimate,
-    /// The requests for a read index that have timed out since the last response.
+    /// The number of read index requests that have timed out since the last response to one.
     timeouts: AtomicU32,
 }
 
@@ -424,7 +424,7 @@ pub(crate) const FENCED: ForwardResult =
 /// responds at once, unless it is stopped or starved.
 const SILENCE_MAX: Duration = Duration::from_millis(200);
 
-/// How often a deposed leader is asked for a sign of life.
+/// The pause between two requests that check whether a deposed leader still responds.
 const SIGN_OF_LIFE_PAUSE: Duration = Duration::from_millis(50);
 
 /// How long a leader may take to confirm a read index, not counting network latency.

@@ -92,7 +92,8 @@ impl RollbackGuard {
         while !self.check().is_complete() {
             tokio::select! {
                 biased;
-                // The deadline is checked first: messages may arrive faster than they are read.
+                // Check the deadline first, so that a steady stream of incoming messages can't keep the loop from
+                // timing out.
                 () = sleep_until(deadline) => break,
                 incoming = self.transport.receive() => match incoming {
                     Some(Incoming::Connected(peer)) => {
@@ -159,7 +160,7 @@ impl RollbackGuard {
     pub(crate) fn serve(&self, from: Peer, ticket: RemoteRequestId) {
         let HighWaterMark { term, voted_for, index } = self.marks.lock().recall(from);
         self.starts.asked(from);
-        // If the reply is lost, the node asks again.
+        // The reply needs no retry here: if it is lost, the peer repeats its request.
         self.send(
             from.node,
             &NodeMessage::RecallReply(HighWaterReply { group: self.group, ticket, term, voted_for, index }),

@@ -1,4 +1,5 @@
-//! Serves the requests of other nodes. Beyond a limit, requests are refused, and asking again is safe.
+//! Serves the requests of other nodes. If too many requests are in progress, further ones are refused, and their
+//! senders can safely repeat them.
 
 use core::fmt;
 use core::pin::{Pin, pin};

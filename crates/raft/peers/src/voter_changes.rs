@@ -173,7 +173,8 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
             Some(leader)
                 if shared.transport.peers().iter().any(|peer| peer.node == leader && peer.connected.is_some()) =>
             {
-                // The boot nonce is random, so a response to an earlier process matches no request.
+                // Offset the token by this process's random boot nonce, so that a late response to an earlier process
+                // of this node matches no current request.
                 let token = shared.own.boot.0.wrapping_add(self.ticket().counter);
                 let mut pending_request = shared.voter_changes.wait((token, leader));
                 link.send(leader, token, voters, based_on);
@@ -203,8 +204,8 @@ enum VoterChangeAttemptOutcome {
     Refused(MembershipChangeRefusal),
 }
 
-/// How long a leader may take to say whether it has begun a change.
+/// How long a leader may take to say whether it has begun a voter change.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The time before a request is repeated, unless the configuration changes.
+/// How long to wait before repeating a request for a voter change. A new configuration ends the wait early.
 const PAUSE: Duration = Duration::from_millis(100);

@@ -47,7 +47,7 @@ pub(crate) async fn adopt<A: BlockApp>(
     Ok(skipped.into_result(BlockAdoptionOutcome { added, lost })?)
 }
 
-/// A running call of `adopt`, until it has added its blocks to the list.
+/// Marks a call of `adopt` as running, until the call has added its blocks to the replicated block list.
 struct BlockAdoptionGuard<'a, A: BlockApp> {
     node: &'a RaftNode<A>,
     /// Weak, so that an `adopt` future that is no longer polled doesn't keep the store of a stopped member open.
@@ -228,7 +228,8 @@ pub(crate) fn check_durable<S: CidStore>(blocks: &CidBlocks<S>) -> io::Result<()
     }
 }
 
-/// The number of the next delete; 0 until the group records its deletes.
+/// Returns the sequence number that the group's next block delete will get; 0 until the group has begun to record its
+/// recent deletes.
 fn mark<S: CidStore>(blocks: &CidBlocks<S>) -> u64 {
     blocks.0.tracker.read().list().rules().recent_deletes.as_ref().map_or(0, RecentDeletes::mark)
 }
@@ -329,7 +330,7 @@ fn invalid(text: String) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidInput, text)
 }
 
-/// The maximum number of concurrent reads for each log entry in flight.
+/// The maximum number of blocks that an adoption reads concurrently, for each log entry that it has in flight.
 const READS_MAX: usize = 2;
 
 const ATTEMPTS_MAX: usize = 100;

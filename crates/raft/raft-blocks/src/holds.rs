@@ -63,8 +63,8 @@ pub(crate) struct HoldRules {
 }
 
 impl HoldRules {
-    /// The default holds on a listed key that has no record. Thanks to this default, neither the switch to these rules
-    /// nor a put in a group without a `StateLogic` has to write a record.
+    /// Returns the holds on a listed key that has no stored record of its holds. Thanks to this default, no record has
+    /// to be written when the group starts to track holds, or for a put in a group without a `StateLogic`.
     pub(crate) fn unrecorded(self, key: &Key) -> Holds {
         let logic = self.has_earlier_state.then(|| key.split().0.to_vec());
         Holds { by_cid: true, by_multihash: false, logic: logic.into_iter().collect() }

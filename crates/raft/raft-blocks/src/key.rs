@@ -5,7 +5,8 @@ use core::cmp::Ordering;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// Takes 40 bytes, and needs no allocation for the usual CIDs with a 32-byte digest. A `Cid` takes 96.
+/// The bytes of a block's multihash or CID. A `Key` takes 40 bytes of memory, whereas a `Cid` takes 96, and needs no
+/// allocation for the usual CIDs with a 32-byte digest.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Key {
     Short { length: u8, bytes: [u8; SHORT_BYTES_MAX] },
@@ -77,5 +78,6 @@ impl Serialize for Raw<'_> {
 
 const SHORT_BYTES_MAX: usize = 38;
 
-/// The longest key: a version, two varints of ten bytes, a length and a digest of 64 bytes.
+/// The maximum length of a key, in bytes: a CID version, two varints of ten bytes, a digest length and a digest of 64
+/// bytes.
 const BYTES_MAX: usize = 86;

@@ -39,7 +39,7 @@ struct BlockListView {
     has_replaced_holds: bool,
 }
 
-/// The replicated settings of the list, which are stored beside its keys.
+/// The replicated settings of the block list, which are stored together with its keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ListRules {
     /// Whether all keys with the same multihash are treated as one block.
@@ -126,7 +126,7 @@ impl BlockList {
         self.rows.count(KeySet::Listed)
     }
 
-    /// Whether exactly this key is listed.
+    /// Whether the block list contains exactly this key, not just another one with the same multihash.
     pub(crate) fn has(&self, key: &Key) -> io::Result<bool> {
         self.rows.contains(KeySet::Listed, key)
     }
@@ -168,12 +168,12 @@ impl BlockList {
         Ok(false)
     }
 
-    /// Adds a key that isn't listed.
+    /// Adds `key` to the block list, which must not contain it yet.
     pub(crate) fn insert(&mut self, key: &Key) -> io::Result<()> {
         self.toggle(key, true)
     }
 
-    /// Removes a key that is listed.
+    /// Removes `key` from the block list, which must contain it.
     pub(crate) fn remove(&mut self, key: &Key) -> io::Result<()> {
         self.toggle(key, false)
     }

@@ -14,7 +14,7 @@ use crate::key::Key;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RecentDeletes {
-    /// The number of the oldest delete that is remembered.
+    /// The sequence number of the oldest remembered delete, which is the first one in `fingerprints`.
     pub(crate) first: u64,
     /// The [`fingerprint`] of each deleted key, oldest first.
     pub(crate) fingerprints: VecDeque<u64>,
@@ -27,7 +27,7 @@ impl RecentDeletes {
         Self { first: 1, fingerprints: VecDeque::new() }
     }
 
-    /// The number of the next delete.
+    /// Returns the sequence number that the next delete will get.
     pub(crate) fn mark(&self) -> u64 {
         self.first.saturating_add(self.fingerprints.len() as u64)
     }

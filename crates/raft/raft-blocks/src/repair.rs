@@ -102,7 +102,8 @@ type MissingBlocks = BTreeMap<Key, Option<BlockAbsenceVerdict>>;
 pub(crate) struct RepairRunner<B: BlockStoreBackend> {
     replica: Arc<BlockStoreReplica<B>>,
     peers: Arc<Peers>,
-    /// The number of blocks fetched since the last time that none was missing; `None` while none is missing.
+    /// The number of blocks fetched from peers since the last time that no block was missing; `None` while no block is
+    /// missing.
     fetched: Mutex<Option<usize>>,
 }
 

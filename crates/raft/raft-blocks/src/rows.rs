@@ -52,7 +52,7 @@ pub(crate) enum KeySet {
     Lost(u64),
     /// Missing blocks that every other member lacks too, while one of those members has an unrecognised store.
     Unconfirmed,
-    /// The keys that have entered or left the list since a snapshot was taken.
+    /// The keys that have entered or left the block list since the snapshot view with this id was frozen.
     Toggled(u64),
 }
 
@@ -94,7 +94,7 @@ struct TableHeader {
     version: u8,
     /// The snapshot format number, which distinguishes a list written by `Blocks` from one written by `CidBlocks`.
     kind: u8,
-    /// The sizes of [`STORED_SETS`].
+    /// The number of keys in each of the [`STORED_SETS`].
     counts: [u64; 3],
     position: Option<Vec<u8>>,
 }
@@ -149,7 +149,7 @@ impl Default for BufferedRowTable {
 pub(crate) struct FrozenRowLayers {
     layers: Vec<Arc<WriteBuffer>>,
     pending_writes: Vec<(Key, Option<Bytes>)>,
-    /// Whether the table gets the header of version 2.
+    /// Whether the table's header is written with format version 2 (`EXTENDED_VERSION`) instead of 1.
     pub(crate) is_extended: bool,
 }
 
@@ -471,7 +471,8 @@ const LAYER_ROWS_MAX: usize = 1 << 17;
 /// row per this many bytes.
 const ROW_BYTES: usize = 64;
 
-/// The volume is measured again after this many changed bytes, since each measurement costs a system call.
+/// The volume's free space is measured only once per this many changed bytes, since each measurement costs a system
+/// call.
 const UNMEASURED_BYTES_MAX: usize = 16 << 10;
 
 const VERSION: u8 = 1;

@@ -59,7 +59,7 @@ impl StoreThreads {
     }
 }
 
-/// Counts a thread as running.
+/// Counts a thread as running in `StoreThreads` until this guard is dropped.
 pub(crate) struct RunningThreadGuard(Arc<StoreThreads>);
 
 impl RunningThreadGuard {

@@ -60,7 +60,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         self.flush_if_due(false)
     }
 
-    /// Wakes the background task for any work that is due, and flushes here if the flush can't wait.
+    /// Wakes the background task if any work is due. If a flush of the store is too urgent to leave to that task, runs
+    /// it before returning.
     pub(crate) fn flush_if_due(self: &Arc<Self>, is_restoring: bool) -> io::Result<()> {
         let mut tracker = self.tracker.write();
         tracker.limit_rows(is_restoring)?;

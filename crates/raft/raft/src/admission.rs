@@ -53,7 +53,7 @@ pub(crate) struct WriteAdmissionWindow {
     /// The number of this member's commands that are sent, but not yet applied by both this member and a majority.
     used: usize,
     queued: usize,
-    /// The number of batches among which the window is divided.
+    /// The number of batches among which this member divides its part of the admission window.
     batches: usize,
     /// The target batch size: once a batch has this many commands, no further client request is added to it.
     pub(crate) batch: usize,
@@ -215,7 +215,7 @@ impl WriteAdmissionControl {
         self.backlog.members()
     }
 
-    /// Whether a batch of this member got a response within the request timeout.
+    /// Whether any batch of this member got a response recently, that is, less than one request timeout ago.
     pub(crate) fn is_moving(&self, now: Instant) -> bool {
         self.last_response
             .is_some_and(|last_response| now.saturating_duration_since(last_response) < self.request_timeout)
@@ -256,7 +256,7 @@ impl WriteAdmissionControl {
         self.ahead_commands += apply.own_commands;
     }
 
-    /// Records the replies to a batch of this member.
+    /// Records the latency of one of this member's batches, which was sent at `began` and got its replies at `now`.
     pub(crate) fn on_response(&mut self, began: Instant, now: Instant) {
         if !self.is_moving(now) {
             self.latencies = Default::default();
@@ -364,13 +364,13 @@ const COST_NOISE: f64 = 1.0 / 8.0;
 /// batches would only pay that cost more often.
 const FIXED_COSTS_MIN: f64 = 1.5;
 
-/// The size of a batch while nothing is known about the cost of commands.
+/// The maximum number of commands in a batch while the time to apply a command hasn't been measured yet.
 const FIRST_COMMANDS_MAX: usize = 32;
 
 /// The maximum batch size, as a multiple of the number of recently applied commands.
 const GROWTH_MAX: f64 = 16.0;
 
-/// The window size if commands take no measurable time.
+/// The size of the admission window, in commands, if applying them takes no measurable time.
 const COMMANDS_MAX: f64 = 1e9;
 
 /// The maximum length of `WriteAdmissionControl::ahead`. Further applies are merged into its last element.

@@ -75,7 +75,8 @@ impl<A: App> RaftNode<A> {
         let running = self.in_time(self.caught_up()).await?;
         let Some(flusher) = running.machine.flusher.upgrade() else { return Err(self.stopped().await) };
         let what = format!("writing the backup {}", path.display());
-        // Concurrent backups to one path, even by different members, must not share a temporary file.
+        // Put the boot nonce and a call counter into the temporary file's name, so that concurrent backups to one path,
+        // even by different members, don't share that file.
         let boot = self.shared().writes.own.boot.0;
         let mut unfinished = path.clone().into_os_string();
         unfinished.push(temporary(format_args!(".{boot:x}-{}", CALLS.fetch_add(1, Ordering::Relaxed))));
@@ -187,7 +188,7 @@ impl BackupDestination {
         Ok(found != expected)
     }
 
-    /// Writes the unfinished file, and reads it back as a restore would.
+    /// Writes the backup to its temporary file, and verifies it by reading it back as a restore would.
     fn write(
         &self,
         applied: &AppliedState,

@@ -97,15 +97,15 @@ pub(crate) struct EncodedCallCommands {
     pub(crate) bytes: Vec<u8>,
     /// Takes over the buffer from `bytes` once `share_as_batch` has turned it into a batch.
     pub(crate) shared: Option<Bytes>,
-    /// Where in `bytes` each command but the first begins.
+    /// The offset in `bytes` at which each command after the first begins.
     pub(crate) splits: Vec<usize>,
     /// Unencoded copies of commands, with their positions in the call. This member applies a copy instead of decoding
     /// the command again.
     pub(crate) originals: Vec<(usize, OriginalCommand)>,
     pub(crate) adds_blocks: bool,
-    /// The kind of the first command.
+    /// The `CommandKind` of the call's first command, for admission control.
     pub(crate) kind: CommandKind,
-    /// The kinds of the other commands.
+    /// The kinds of the call's commands after the first.
     pub(crate) later_kinds: Vec<CommandKind>,
     /// How long the caller keeps waiting after the request timeout, if the commands may already have been appended to a
     /// log.

@@ -26,7 +26,7 @@ pub(crate) enum DigestProgress {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SnapshotDigest {
     pub(crate) bytes: u128,
-    /// The sum of the items' hashes, which doesn't depend on their order.
+    /// The sum of the hashes of the snapshot's items, which doesn't depend on the items' order.
     pub(crate) items: u128,
 }
 
@@ -108,9 +108,9 @@ struct SnapshotHasher<'a> {
     all: Xxh3,
     item: Xxh3,
     sum: u128,
-    /// The bytes of the next length prefix that have arrived so far.
+    /// The bytes received so far of the next snapshot item's length prefix.
     length: Vec<u8>,
-    /// The number of bytes that remain of the current item.
+    /// The number of bytes of the current snapshot item that have yet to be hashed.
     rest: usize,
 }
 

@@ -144,8 +144,8 @@ impl<A: App> MemberContext<A> {
             version: Version { app: app_version, protocol: self.protocol },
             schema: &self.shared.schema,
         };
-        // A single node may have lost its directory after its group grew. The delay gives its former peers time to
-        // object.
+        // Delay the bootstrap of a single node on disk: it may have lost its directory after its group grew, and its
+        // former peers need time to reconnect and refuse it.
         let delay = if self.listed.len() == 1 && self.files.blocks() { REDIAL_TIME } else { Duration::ZERO };
         tokio::select! {
             biased;

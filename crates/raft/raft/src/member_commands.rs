@@ -69,8 +69,8 @@ pub(crate) async fn keep_member_types<A: App>(
     files: Arc<dyn FileStore>,
 ) {
     let types = &schema.members;
-    // `MemberTypeSchema::record` has already stored this record. A later failure to store it is logged, and retried at the next
-    // change or start.
+    // `MemberTypeSchema::record` has already written the current record to disk, so only changes need writing. A failed
+    // write is logged, and retried at the next change or start.
     let mut stored = types.record();
     loop {
         let _told_or_due = timeout(CHECK_INTERVAL, types.told.notified()).await;

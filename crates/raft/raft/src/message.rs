@@ -107,7 +107,7 @@ pub(crate) enum Message {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct BlockStatus {
     pub(crate) applied: LogIndex,
-    /// `None` for an application without a block store.
+    /// The status of the member's block store; `None` for an application without one.
     pub(crate) report: Option<BlockReport>,
 }
 
@@ -118,7 +118,7 @@ pub(crate) enum InquiryResponse {
     Empty { listed: Vec<NodeId> },
     /// The requester is a member of the sender's group. `genesis` is the group's encoded initial configuration.
     Member { genesis: Vec<u8> },
-    /// The requester isn't a member, but may become one.
+    /// The requester isn't a member of the sender's group, but may become one.
     Stranger,
     /// The requester can't join, because member ids must increase, and its id is below `next`.
     IdUsed { next: NodeId },

@@ -436,7 +436,7 @@ fn append_command<A: App>(
     external: Option<&ExternalData<A, A::Command>>,
     command: &A::Command,
 ) -> Result<CommandKind, Error> {
-    // An error is ignored here, since the encoding below reports it.
+    // Ignore a serialization error while measuring the size, since the encoding below reports the same error.
     let size = call.size() + postcard::serialized_size(command).unwrap_or(0);
     if size > COMMAND_BYTES_MAX {
         return Err(match call.splits.len() {

@@ -57,7 +57,7 @@ pub(crate) struct OpenedStorage<A> {
     takes_over_store: bool,
     /// The reason why this member must not bootstrap and may only join an existing group, if there is one.
     pub(crate) bootstrap_veto: Option<String>,
-    /// A committed configuration; empty without a group.
+    /// A committed configuration of the group, as loaded from the storage; empty if the member has no group yet.
     pub(crate) membership: Membership,
     /// The member that has fenced this one by reporting it as removed, according to the stored fence file.
     pub(crate) fenced_by: Option<NodeId>,
@@ -266,7 +266,8 @@ impl<A: App> OpenedStorage<A> {
         Ok(())
     }
 
-    /// Records the group and its `version` if the group is new, and starts the log.
+    /// Stores the group's initial configuration and its `version` if this storage had no group yet, and starts the log
+    /// writer.
     pub(crate) fn join(
         mut self,
         genesis: Membership,

@@ -62,21 +62,22 @@ impl<A: App> RunningMember<A> {
         self.driver.memberships().borrow().membership.incarnation(peer.node) == Some(peer.incarnation)
     }
 
-    /// Waits, without a limit, until this member has applied all entries that were committed before the call.
+    /// Waits, without a timeout, until this member has applied all entries that were committed before the call.
     pub(crate) async fn catch_up(&self) {
         while self.driver.wait_applied(self.read_index().await).await.is_err() {
             sleep(RETRY_PAUSE).await;
         }
     }
 
-    /// Waits, without a limit, until this member knows all configurations that were committed before the call. Unlike
+    /// Waits, without a timeout, until this member knows all configurations that were committed before the call. Unlike
     /// [`catch_up`](Self::catch_up), it doesn't depend on the state machine.
     pub(crate) async fn refresh_membership(&self) {
         let index = self.read_index().await;
         let mut status = self.driver.watch_status();
         tokio::select! {
             biased;
-            // This branch usually completes first, because the status is published only once per tick.
+            // An applied entry is also committed. This branch usually completes first, because the status with the
+            // commit index is published only once per tick.
             Ok(_) = self.driver.wait_applied(index) => {}
             _ = status.wait_for(|status| index <= status.commit_index()) => {}
         }
@@ -227,7 +228,8 @@ impl<A: App> RunningMember<A> {
             None
         };
         let heard = timeout(self.request_timeout, inquiry).await.ok().flatten();
-        // Another caller may have added the node meanwhile.
+        // If the node didn't respond, take its incarnation from the membership: another caller may have added the node
+        // meanwhile.
         let found = match (heard.or_else(|| self.membership().incarnation(node)), too_old) {
             _ if let Err(outdated) = &protocol => Err(outdated.clone()),
             (Some(incarnation), _) => self.check_address(node, incarnation, address).await.map(|()| incarnation),

@@ -98,7 +98,7 @@ impl<A: App> AppState<A> {
         self.changed.notify_waiters();
     }
 
-    /// Calls `found` now and after each change, until it returns a value.
+    /// Calls `found` on the application now and after each change of its state, until `found` returns `Some`.
     pub(crate) async fn wait_for<T>(&self, mut found: impl FnMut(&A) -> Option<T>) -> T {
         loop {
             let changed = self.changed.notified();
@@ -130,7 +130,7 @@ impl<A: App> AppState<A> {
         Ok(result)
     }
 
-    /// The last applied entry. Blocks during a change.
+    /// Returns the last applied entry. Blocks while the application's state is being changed.
     pub(crate) fn anchor(&self) -> Option<Anchor> {
         self.replica.read().as_ref().map(|replica| replica.applied.anchor())
     }
@@ -144,7 +144,8 @@ impl<A: App> AppState<A> {
         self.is_stopping.load(Ordering::Relaxed)
     }
 
-    /// How long the present change has been running, or waiting for a reader.
+    /// How long the current change of the application's state has been running, or waiting for a reader to finish;
+    /// `None` if there is no such change.
     pub(crate) fn busy_for(&self) -> Option<Duration> {
         self.busy_since.lock().map(|since| since.elapsed())
     }

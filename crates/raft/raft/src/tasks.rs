@@ -23,7 +23,8 @@ struct RunQueue {
     woken: Vec<u64>,
     spawned: Vec<(u64, Task)>,
     newest: u64,
-    /// The waker of the combined future, while none of its futures is being polled.
+    /// The waker of the task that runs this executor. It is set only while none of the executor's futures is being
+    /// polled.
     idle: Option<Waker>,
 }
 
@@ -97,7 +98,7 @@ impl fmt::Debug for ScopedTasks {
     }
 }
 
-/// The waker of one future.
+/// The waker of one of the executor's futures.
 struct TaskWaker {
     tasks: ScopedTasks,
     id: u64,
@@ -115,5 +116,5 @@ impl Wake for TaskWaker {
 
 const MAIN: u64 = 0;
 
-/// After this many polling rounds, the combined future yields to the runtime's other tasks.
+/// After this many rounds of polling its woken futures, the executor yields to the runtime's other tasks.
 const ROUNDS_PER_POLL: usize = 16;

@@ -139,5 +139,6 @@ fn obstacle(peer: &PeerHealth) -> String {
 /// The maximum time that a command waits for members that have just started to report their versions and types.
 pub(crate) const REPORT_TIME: Duration = Duration::from_secs(2);
 
-/// How often the versions are checked, since a member's removal may raise the version without any status message.
+/// How often the members' versions are checked. Polling is needed because a member's removal may raise the group
+/// version without any status message.
 pub(crate) const CHECK_INTERVAL: Duration = Duration::from_millis(500);

@@ -40,7 +40,7 @@ pub(crate) struct Version {
 }
 
 impl Version {
-    /// The lowest versions, which are assumed for a member that hasn't announced its own.
+    /// The lowest application and protocol versions. They are assumed for a member that hasn't announced its versions.
     pub(crate) const FIRST: Self = Self { app: 0, protocol: 1 };
 
     pub(crate) fn lowest(self, other: Self) -> Self {
@@ -86,7 +86,7 @@ impl GroupVersionTracker {
         })
     }
 
-    /// The group's application version.
+    /// The group's application version that is stored and in effect on this member.
     pub(crate) fn group(&self) -> u32 {
         self.in_effect().app
     }
@@ -105,7 +105,8 @@ impl GroupVersionTracker {
         self.reported.notify_one();
     }
 
-    /// The highest known application version of the group.
+    /// The highest application version that the group is known to have reached. It may not be in effect on this member
+    /// yet.
     pub(crate) fn heard(&self) -> u32 {
         self.heard.get().app
     }
@@ -121,7 +122,8 @@ impl GroupVersionTracker {
         self.heard.get().protocol > protocol
     }
 
-    /// Stores `group` and puts it into effect. If it can't be stored, returns the time after which to try again.
+    /// Stores the group's versions `group`, and puts them into effect. If they can't be stored, returns the time after
+    /// which to try again.
     pub(crate) async fn adopt(&self, group: Version) -> Option<Duration> {
         let store = move |files: &dyn FileStore| {
             StoredMemberIdentity::raise_protocol(files, group.protocol).and_then(|()| store(files, group.app))

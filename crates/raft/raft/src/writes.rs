@@ -402,13 +402,14 @@ impl<R> WriteQueueState<R> {
             let under_way = batch.of(kind) + self.open.values().map(|open| open.kinds.of(kind)).sum::<usize>();
             self.kind_costs.admits(kind, under_way, next.count(), time)
         };
-        // A call whose caller is gone needn't wait for admission.
+        // Skip the admission check for a call whose caller has stopped waiting.
         !next.is_awaited() || next.call.kinds().all(admits)
     }
 
     fn is_queue_too_long(&mut self) -> bool {
         if self.queued_max.is_some_and(|queued_max| self.queued.commands > queued_max) {
-            // Refuse commands that are already too late, so that they don't keep out a command that isn't.
+            // First refuse the queued commands that can no longer meet their deadline, so that they don't take the
+            // queue capacity from a new command that can.
             let now = Instant::now();
             let window = self.window(now);
             self.refuse_late(&window, self.admission.time_needed(&window, now), now);
@@ -487,7 +488,7 @@ impl<R> QueuedCommand<R> {
         self.call.splits.len() + 1
     }
 
-    /// The approximate memory that the command takes.
+    /// The approximate memory, in bytes, that this queued call takes.
     const fn size(&self) -> usize {
         self.call.size() + 128
     }

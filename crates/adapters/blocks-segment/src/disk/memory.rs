@@ -25,7 +25,7 @@ pub struct MemoryDisk {
     state: Arc<Mutex<MemoryDiskState>>,
 }
 
-// Each change leaves the state consistent, so the disk may be used after a panic.
+// Every update leaves the simulated disk consistent, so it may be used after a caught panic.
 impl UnwindSafe for MemoryDisk {}
 impl RefUnwindSafe for MemoryDisk {}
 
@@ -165,9 +165,9 @@ impl MemoryDisk {
         self.state.lock().syncs = syncs;
     }
 
-    /// The number of steps so far.
+    /// Returns the number of steps so far.
     ///
-    /// A step is a call that changes the disk.
+    /// A step is a call that changes the simulated disk, such as a write or a sync.
     #[must_use]
     pub fn steps(&self) -> u64 {
         self.state.lock().steps
@@ -442,7 +442,7 @@ impl MemoryDiskState {
         self.files.get_mut(&file).ok_or_else(|| io::Error::other("the file was opened before the power went off"))
     }
 
-    /// Refuses to open more files than allowed.
+    /// Fails with `EMFILE` if `open_files_max` files are open already.
     fn try_descriptors(&self) -> io::Result<()> {
         if self.open_files < self.open_files_max { Ok(()) } else { Err(Errno::MFILE.into()) }
     }
@@ -520,7 +520,8 @@ impl DiskFile for MemoryFile {
         let mut state = self.state.lock();
         let step = state.step()?;
         if matches!(step, DiskOperationOutcome::Breaks) && state.power != SimulatedPowerState::Off {
-            // As in a kernel: pages that couldn't be written count as clean, and no later sync writes them.
+            // Simulate a kernel after a failed sync: pages that couldn't be written count as clean, and no later sync
+            // writes them.
             state.file(self.file)?.dirty_sectors.clear();
         }
         step.conclude()?;

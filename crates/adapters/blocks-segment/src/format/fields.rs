@@ -1,6 +1,6 @@
 //! Reads numbers and bytes from a slice, without panicking on any input.
 
-/// Reads little-endian numbers off the front of a slice; any of its methods gives `None` at the end.
+/// Reads little-endian numbers from the front of a slice. Each method returns `None` if too few bytes remain.
 pub(super) struct FieldReader<'a>(pub(super) &'a [u8]);
 
 impl<'a> FieldReader<'a> {

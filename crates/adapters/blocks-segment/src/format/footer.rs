@@ -28,7 +28,7 @@ pub struct SegmentTrailer {
     pub mark: RecordMagic,
 }
 
-/// Encodes the table and the trailer, to be written at offset `table_from`.
+/// Encodes a footer (the table of records and the trailer), to be written at file offset `table_from`.
 #[must_use]
 pub fn encode(entries: &[FooterEntry], table_from: u64, mark: RecordMagic) -> Vec<u8> {
     FooterBuilder::of(entries).finish(table_from, mark)
@@ -61,7 +61,7 @@ impl FooterBuilder {
         self.entries += 1;
     }
 
-    /// Encodes the table and the trailer, to be written at offset `table_from`.
+    /// Encodes the footer (the table of records and the trailer), to be written at file offset `table_from`.
     pub(crate) fn finish(self, table_from: u64, mark: RecordMagic) -> Vec<u8> {
         let mut bytes = self.table;
         let table_crc = crc32c::crc32c(&bytes);

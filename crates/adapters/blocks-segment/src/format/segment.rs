@@ -71,7 +71,7 @@ fn decode_copy(bytes: &[u8]) -> Option<DecodedSegmentHeader> {
     })
 }
 
-/// Where the records of a segment begin.
+/// The file offset of a segment's first record.
 pub const RECORDS_FROM: u64 = 4_096;
 
 /// The segment format version that the store writes, and the only one that it can read.

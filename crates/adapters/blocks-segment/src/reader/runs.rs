@@ -87,5 +87,6 @@ impl PendingRead<'_> {
 /// a read view of the index.
 const TOGETHER_MIN: usize = 4;
 
-/// Two records share a read if they span at most this many bytes. Copying more would cost more than a second call.
+/// The maximum span, in bytes, of two records that are read with one system call. Copying more bytes would cost more
+/// than a second call.
 const PAIR_BYTES_MAX: u64 = 12 << 10;

@@ -12,7 +12,8 @@ use crate::segments::Segments;
 pub(super) struct CompactionDelay(Option<(Instant, Instant)>);
 
 impl CompactionDelay {
-    /// Notes a batch of writes, of which `deletes` were deletes.
+    /// Records that a batch with `deletes` deletes was written at `now`. A bulk delete starts the compaction delay, and
+    /// any later write extends it.
     pub(super) fn written(&mut self, now: Instant, deletes: usize) {
         match &mut self.0 {
             Some((_, latest)) => *latest = now,

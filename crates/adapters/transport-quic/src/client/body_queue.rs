@@ -16,7 +16,7 @@ pub(crate) struct RequestBodyQueue {
     overtaking: Semaphore,
 }
 
-/// The permission to write a body. Keep it until the response arrives.
+/// The permission to write a request's body to the connection. Keep it until the response arrives.
 #[derive(Debug, Default)]
 pub(crate) struct BodyWritePermit<'a> {
     writing: Option<MutexGuard<'a, ()>>,
@@ -30,7 +30,7 @@ impl Default for RequestBodyQueue {
 }
 
 impl RequestBodyQueue {
-    /// Waits until a body of `bytes` may be written.
+    /// Waits until a request body that is `bytes` long may be written to the connection.
     pub(crate) async fn enter(&self, bytes: usize) -> BodyWritePermit<'_> {
         let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
         if bytes <= UNCOUNTED_BYTES_MAX {
@@ -55,7 +55,8 @@ impl BodyWritePermit<'_> {
 /// Maximum total size of the bodies that skip the queue: a quarter of the connection's flow control window.
 const OVERTAKING_BYTES_MAX: u32 = CLIENT_WINDOW_BYTES / 4;
 
-/// Bodies up to this length never wait: on all streams together, they take another quarter of the flow control window.
+/// The maximum size of a request body that skips the queue without counting against `OVERTAKING_BYTES_MAX`. With one on
+/// every stream, such bodies take a quarter of the connection's flow control window.
 const UNCOUNTED_BYTES_MAX: u32 = CLIENT_WINDOW_BYTES / 4 / STREAMS_MAX;
 
 #[cfg(test)]

@@ -59,7 +59,7 @@ pub enum ConnectError {
         /// The cause.
         source: ConnectionError,
     },
-    /// Either end refused the other.
+    /// The node refused the client, or the client refused the node.
     #[error("{address}: {refusal}")]
     Refused {
         /// The node's address.

@@ -147,7 +147,8 @@ impl ClientResponder {
     }
 }
 
-/// Tracks a completely written response until the client has acknowledged it, has given up, or has disconnected.
+/// Keeps `counted` alive, so that a completely written response counts as in flight until the client has acknowledged
+/// it, has given up, or has disconnected.
 fn count_until_arrived(counted: TaskTrackerToken, stream: &SendStream) {
     let ended = stream.stopped();
     tokio::spawn(async move {

@@ -29,7 +29,7 @@ pub(crate) struct RequestBudget {
     waiting: AtomicUsize,
 }
 
-/// The state shared by all requests of a client.
+/// One client's share of the request memory budget, and the number of bytes received from that client.
 #[derive(Debug)]
 struct ClientBudget {
     budget: Arc<Semaphore>,
@@ -47,7 +47,8 @@ pub(crate) struct RequestPermit {
 /// Why a request's bytes didn't arrive.
 #[derive(Debug)]
 pub(crate) enum ReadError {
-    /// Other requests needed the reserved memory, or no bytes arrived for too long.
+    /// The client sent too slowly: other requests needed the memory reserved for this one, or no bytes arrived for too
+    /// long.
     Slow,
     /// The stream ended early, or its contents are not a valid request.
     Broken,

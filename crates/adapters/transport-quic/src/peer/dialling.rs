@@ -1,4 +1,5 @@
-//! Dialling another node: the look-up of the address, two connections at once, and the next try after a failure.
+//! Dials another node: resolves its address, opens the control and bulk connections concurrently, and retries after a
+//! failure.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -25,7 +26,7 @@ use crate::trust::TrustSource;
 /// The parts of the transport that a dial borrows.
 pub(crate) struct DialContext<'a> {
     pub(crate) identity: &'a LocalIdentity,
-    /// `None` once the transport is closed.
+    /// The QUIC endpoint to dial from; `None` once the transport is closed.
     pub(crate) endpoint: &'a Mutex<Option<quinn::Endpoint>>,
     /// The local address that the endpoint is bound to.
     pub(crate) local: SocketAddr,
@@ -99,7 +100,8 @@ impl DialContext<'_> {
         self.step(node, control.remote_address(), self.greet(node, control, bulk)).await
     }
 
-    /// Reads the certificate of the process at `address`. No Hello is sent, so no connection is replaced.
+    /// Connects to `address` only to read the certificate of the process there. No Hello is sent, so that process
+    /// doesn't replace an existing connection with this one.
     pub(crate) async fn probe(&self, address: &PeerAddress) -> PeerProbeOutcome {
         let attempt = |remote| async move {
             timeout(self.limits.handshake_time_max, self.identify(remote)).await.unwrap_or(Err(DialError::TimedOut))
@@ -195,7 +197,7 @@ impl DialContext<'_> {
         dialled < found && (found == self.identity.peer.node || address(found) == address(dialled))
     }
 
-    /// Closes a dial to `node` without a warning at either end.
+    /// Closes an abandoned outgoing connection to `node`, with a reason that makes neither end log a warning.
     fn give_up(&self, connection: &quinn::Connection, node: NodeId) {
         ConnectionCloseReason::Closing.close(connection);
         self.refusals.note(ConnectionCloseReason::Closing, connection.remote_address(), &node);

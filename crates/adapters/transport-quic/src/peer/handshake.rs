@@ -64,7 +64,7 @@ pub(crate) enum DialError {
 }
 
 impl LocalIdentity {
-    /// Sends our Hello on one lane of a dial and waits for the peer's.
+    /// Sends our Hello on a newly dialled control or bulk connection, and waits for the peer's Hello.
     pub(crate) async fn greet(
         &self,
         connection: Connection,

@@ -15,7 +15,7 @@ use crate::peer::{bulk_lane, handshake};
 use crate::refusal::ConnectionCloseReason;
 use crate::revoked_keys::RevokedKeys;
 
-/// The parts of a link that transfers and status reports use.
+/// A handle to the control and bulk connections to one peer, for sending transfers and reporting status.
 #[derive(Clone, Debug)]
 pub(crate) struct PeerLinkHandle {
     pub(crate) control: quinn::Connection,

@@ -1,4 +1,4 @@
-//! Pairs the two connections of a dial, at the accepting end.
+//! Pairs the control and bulk connections that a dialling node opens, at the accepting end.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,14 +12,14 @@ use crate::hello::ConnectionLane;
 use crate::peer::handshake::LaneConnection;
 use crate::refusal::ConnectionCloseReason;
 
-/// The connections that wait for the other lane of their dial. The limit on simultaneous handshakes also limits their
-/// number.
+/// The incoming connections that wait for their counterpart: each dial opens a control and a bulk connection. The limit
+/// on simultaneous handshakes also limits how many can wait.
 #[derive(Debug, Default)]
 pub(crate) struct LanePairingTable {
     waiting: Mutex<BTreeMap<DialKey, UnpairedLane>>,
 }
 
-/// The two connections of a dial.
+/// The control and bulk connections that one dial has opened.
 #[derive(Debug)]
 pub(crate) struct ConnectionPair {
     pub(crate) control: LaneConnection,
@@ -27,8 +27,9 @@ pub(crate) struct ConnectionPair {
 }
 
 impl LanePairingTable {
-    /// Pairs a connection with the other lane of its dial. The second connection to arrive gets the pair. The first
-    /// gets `None` once paired, or is closed if the other lane doesn't arrive in time.
+    /// Pairs the incoming control and bulk connections of one dial. The call for the second to arrive returns the pair.
+    /// The call for the first returns `None` once paired, or closes its connection if the second doesn't arrive within
+    /// `time_limit`.
     pub(crate) async fn meet(
         &self,
         half: LaneConnection,
@@ -59,7 +60,7 @@ impl LanePairingTable {
         }
     }
 
-    /// Drops all connections that wait for their other lane.
+    /// Drops all control and bulk connections that haven't been paired yet.
     pub(crate) fn close(&self) {
         self.waiting.lock().clear();
     }

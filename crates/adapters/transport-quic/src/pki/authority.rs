@@ -149,21 +149,21 @@ impl Authority {
         Ok(Self { certificate_pem, voucher_pem: Some(voucher.pem()), ..successor })
     }
 
-    /// Whether the authority has a predecessor that is still trusted.
+    /// Whether the previous CA, which this one replaces, is still trusted.
     #[must_use]
     pub const fn has_predecessor(&self) -> bool {
         self.voucher_pem.is_some()
     }
 
-    /// Ends the trust in the predecessor.
+    /// Stops trusting the previous CA, which this one replaces.
     ///
-    /// Certificates issued by the predecessor are refused by every node and client that learns of the change.
+    /// Certificates issued by the previous CA are refused by every node and client that learns of the change.
     pub fn drop_predecessor(&mut self) {
         self.certificate_pem = self.own_certificate_pem().trim_end().to_owned() + "\n";
         self.voucher_pem = None;
     }
 
-    /// A copy of the credentials that no longer trusts the predecessor.
+    /// Returns a copy of `credentials` that no longer trusts the previous CA, which this one replaces.
     #[must_use]
     pub fn without_predecessor(&self, credentials: &Credentials) -> Credentials {
         let certificate = bundle::sections(&credentials.certificate_pem).next().unwrap_or_default();
@@ -174,7 +174,7 @@ impl Authority {
         }
     }
 
-    /// Whether the authority itself, not its predecessor, has issued the certificate.
+    /// Whether this CA, and not the previous one that it replaces, issued the certificate in `credentials`.
     #[must_use]
     pub fn has_issued(&self, credentials: &Credentials) -> bool {
         self.has_signed(&credentials.certificate_pem)
@@ -193,7 +193,8 @@ impl Authority {
         bundle::sections(&self.certificate_pem).any(|section| self.has_signed(section))
     }
 
-    /// The certificates trusted by members and clients: a predecessor's, if any, then the authority's own.
+    /// The CA certificates that members and clients trust: that of the previous CA if it is still trusted, then this
+    /// CA's own.
     #[must_use]
     pub fn certificate_pem(&self) -> &str {
         &self.certificate_pem

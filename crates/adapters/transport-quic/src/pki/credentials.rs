@@ -64,7 +64,7 @@ pub enum CredentialsError {
     /// The key doesn't belong to the certificate, or one of the two is of an unknown kind.
     #[error("the certificate, key and CA certificate don't match")]
     Tls(#[from] rustls::Error),
-    /// The verifier of the other side's certificates couldn't be made.
+    /// rustls couldn't build a verifier for peer certificates from the CA certificates.
     #[error("the CA certificate can't be trusted")]
     Verifier(#[from] rustls::server::VerifierBuilderError),
 }

@@ -64,7 +64,8 @@ impl WithSimd for Avx512HashJob<'_> {
     }
 }
 
-/// Computes the schedules of eight blocks, from the block `first` on.
+/// Computes the SHA-256 message schedules of eight consecutive 64-byte blocks of `message`, starting at block number
+/// `first`.
 #[inline(always)]
 fn schedule(simd: V3, message: &PaddedMessage<'_>, first: usize, schedules: &mut MessageSchedules) {
     let mut blocks = [&[0; 64]; 8];

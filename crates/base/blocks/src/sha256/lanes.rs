@@ -12,7 +12,7 @@ use pulp::{Simd, WithSimd};
 use crate::sha256::library::Digest;
 use crate::sha256::standard::{MessageBlock, PaddedMessage, ROUNDS, STATE, next_word, rotate, transposed};
 
-/// The vector instructions of a processor.
+/// A SIMD instruction set that this processor supports.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum SimdSupport {
     /// AVX2, with eight lanes.
@@ -26,7 +26,7 @@ pub(crate) enum SimdSupport {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum ScalarHasher {
     InSoftware,
-    /// With the processor's SHA instructions.
+    /// A single message is hashed with the processor's SHA instructions.
     InHardware,
 }
 

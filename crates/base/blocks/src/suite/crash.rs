@@ -22,9 +22,9 @@ use crate::suite::{OpenFailure, StoreContractViolation};
 pub struct CrashTestReport {
     /// How many times the child was killed.
     pub kills: u64,
-    /// How many acknowledged puts were in effect afterwards.
+    /// The number of acknowledged puts whose block was present when the store was reopened after a kill.
     pub kept: u64,
-    /// How many acknowledged deletes were in effect afterwards.
+    /// The number of acknowledged deletes whose block was absent when the store was reopened after a kill.
     pub gone: u64,
 }
 

@@ -10,7 +10,7 @@ use crate::directory::volume::LogFileSystem;
 ///
 /// In an unused directory, it first creates a log of version 1: `create` makes the engine's files and syncs their content.
 ///
-/// The inner error is that of `create`.
+/// If `create` fails, its error is returned in the inner `Result`.
 pub fn open_format<E>(
     volume: &dyn LogFileSystem,
     engine: DirectoryLogEngine,
@@ -95,8 +95,8 @@ fn record(engine: DirectoryLogEngine, version: u32) -> String {
     format!("{}{version}\n", engine.prefix())
 }
 
-/// Whether another engine of this project wrote the record. A record that no engine recognizes counts as damaged
-/// instead.
+/// Whether an engine of this project other than `engine` wrote the version record `record`. A record that no engine
+/// recognizes counts as damaged instead.
 pub(crate) fn is_of_other_engine(engine: DirectoryLogEngine, record: &[u8]) -> bool {
     let is_of = |other| other != engine && version(other, record).is_some();
     record.starts_with(DirectoryLogEngine::ROCKSDB_RECORD_START)

@@ -1,4 +1,4 @@
-//! The number of acknowledged writes, kept outside the log.
+//! The watermark: a count of the log's acknowledged writes, kept in a separate file to detect the loss of any of them.
 
 use std::io::{self, IoSlice};
 
@@ -63,7 +63,7 @@ impl WriteCountWatermark {
     }
 }
 
-/// When a raised watermark must be durable.
+/// How soon the watermark file must be synced after its count of writes is increased.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "only our own crates of the same version use it")]
 pub enum WatermarkSyncMode {

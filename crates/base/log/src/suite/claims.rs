@@ -469,8 +469,8 @@ fn a_lost_tail_is_told_until_it_is_made_good(directory: &dyn Directory) -> Resul
     left.hard_state = model.hard_state;
     left.lost_tail = Some(LostLogTail { term: Term(7), index: LogIndex(10) });
 
-    // The loss is still reported after another restart, and after any number of entries from terms that the member had
-    // already seen.
+    // Check that the lost tail is still reported after another restart, and after appending any number of entries from
+    // terms that the member had already seen.
     let mut store = directory.open();
     left.check(store.as_ref())?;
     left.fill(store.as_mut(), 7, 9)?;
@@ -496,7 +496,8 @@ fn a_lost_tail_is_told_until_it_is_made_good(directory: &dyn Directory) -> Resul
     later.fill(store.as_mut(), 8, 2)?;
     drop(store);
 
-    // Lose the tail again. This time, installing a snapshot clears the loss.
+    // Lose the log's last entries a second time, to check that installing a snapshot also clears the record of the
+    // loss.
     directory.lose_tail();
     let mut store = directory.open();
     let index = later.last().position.index;

@@ -31,7 +31,8 @@ pub trait Directory {
 pub enum TailLossSupport {
     /// The last entries were lost.
     Done,
-    /// The loss can't be simulated, so the suite doesn't check how the store reports one.
+    /// The directory can't simulate losing a log's last entries, so the suite doesn't check how the store reports such
+    /// a loss.
     Impossible,
 }
 

@@ -45,7 +45,7 @@ pub(crate) struct EndpointReceivers {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct EndpointId(u64);
 
-/// The parts of a link that a bulk transfer uses.
+/// What a bulk transfer needs from a link: the receiver's buffer budget, and a signal for the end of the link.
 #[derive(Debug)]
 pub(crate) struct BulkRoute {
     pub(crate) budget: BulkBudget,

@@ -17,7 +17,8 @@ pub trait Fixture: Send + Sync {
     /// An earlier transport of the same node may exist, either closed or still running.
     async fn start(&self, peer: Peer) -> StartedTransport;
 
-    /// Starts the transport of `peer` at the same address in every call. The previous one is closed by then.
+    /// Starts the transport of `peer` at the same address in every call. The suite closes the transport from the
+    /// previous call first.
     ///
     /// Only one check calls this method, to verify that failed dials are retried. The default skips that check.
     async fn start_at_fixed_address(&self, _peer: Peer) -> Option<StartedTransport> {

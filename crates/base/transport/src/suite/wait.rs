@@ -38,7 +38,7 @@ pub(crate) async fn next(fixture: &impl Fixture, at: &StartedTransport) -> Incom
     within(fixture, "something arrives", at.transport.receive()).await.expect("nobody closed this transport")
 }
 
-/// Sends a frame, giving a full queue time to drain.
+/// Sends a frame, and retries while the send queue is full.
 pub(crate) async fn send(fixture: &impl Fixture, from: &StartedTransport, to: NodeId, frame: Bytes) {
     within(fixture, "the queue has capacity", async {
         while let Err(error) = from.transport.send(to, frame.clone()) {

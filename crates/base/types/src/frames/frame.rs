@@ -50,9 +50,9 @@ pub enum EncodeError {
     TooLarge {
         /// The kind of the frame.
         kind: FrameKind,
-        /// How large the header is.
+        /// The size of the header, in bytes.
         header_bytes: u64,
-        /// How large the bodies are together.
+        /// The total size of the bodies, in bytes.
         body_bytes: u64,
     },
     /// The message has more elements than a receiver accepts.
@@ -60,7 +60,7 @@ pub enum EncodeError {
     TooMany {
         /// The name of the elements, such as "messages", for the error text.
         what: &'static str,
-        /// The number of elements.
+        /// The number of elements that the message contains.
         found: u64,
         /// The maximum number of elements.
         max: u64,
@@ -97,9 +97,9 @@ pub enum DecodeError {
     /// The input ends before the frame is complete.
     #[error("the frame needs {needed} bytes and has {found}")]
     Short {
-        /// How many bytes were needed.
+        /// The number of bytes that the input would need to have.
         needed: u64,
-        /// How many bytes were given.
+        /// The number of bytes that the input has.
         found: u64,
     },
     /// The bytes don't start with the magic number of a blockraft frame.

@@ -30,7 +30,7 @@ impl<'de> HeaderReader<'de> {
         Ok(value)
     }
 
-    /// How many bytes are left.
+    /// The number of header bytes that haven't been read yet.
     pub(crate) const fn rest_bytes(&self) -> usize {
         self.rest.len()
     }
@@ -104,7 +104,7 @@ impl BodyReader {
         Self { rest: tail }
     }
 
-    /// The next `length` bytes, or `None` if fewer are left.
+    /// Takes the next `length` bytes of the frame's bodies, or returns `None` if fewer are left.
     pub fn take(&mut self, length: u64) -> Option<Bytes> {
         let length = usize::try_from(length).ok().filter(|&length| length <= self.rest.len())?;
         Some(self.rest.split_to(length))

@@ -13,7 +13,7 @@ pub enum FrameKind {
     ClientRequest,
     /// The response of a node to a client.
     ClientResponse,
-    /// A message of the data plane, with a header type from another crate.
+    /// A message with which members exchange blocks (the data plane). Its header type is defined in another crate.
     Exchange,
 }
 

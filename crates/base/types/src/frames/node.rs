@@ -102,7 +102,7 @@ pub enum ProposalRejection {
     DiskFull,
     /// The node is stopping.
     Stopping,
-    /// The commands couldn't be decoded, or exceed the size of a batch. A retry with the same bytes fails too.
+    /// The commands couldn't be decoded, or exceed the maximum size of a batch. A retry with the same bytes fails too.
     Invalid,
 }
 
@@ -141,7 +141,8 @@ pub struct ReadIndexReply {
 pub enum ReadIndexResult {
     /// The read index. A replica that has applied `position` has a state at least as recent as the request.
     Index {
-        /// The leader's commit index when the request arrived, in the term in which a quorum confirmed the leader.
+        /// The leader's commit index when the request arrived, paired with the term in which a quorum confirmed its
+        /// leadership.
         position: Position,
     },
     /// No quorum confirmed in time that the node still leads.
@@ -206,8 +207,8 @@ pub struct HighWaterQuery {
     pub ticket: RemoteRequestId,
 }
 
-/// The response to [`HighWaterQuery`]: the state that the requester was seen to have made durable in earlier boots, or
-/// zeros.
+/// The response to [`HighWaterQuery`]: the term, vote and log index that the responding node saw the requester make
+/// durable in earlier runs of the requester's process, or zeros if it saw none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct HighWaterReply {
     /// The group of the request.

@@ -263,8 +263,9 @@ pub const MESSAGES_MAX: usize = 512;
 /// The maximum number of log entries in a frame, summed over its messages.
 pub const HEADS_MAX: usize = 8_192;
 
-/// The size of a `BTreeMap` node: 11 pairs of 24 bytes, a parent and two lengths. Counting every node as half full
-/// covers inner nodes and rounding.
+/// The size in bytes of a `BTreeMap` node, for estimating the memory of a decoded membership: 11 pairs of 24 bytes, a
+/// parent pointer and two lengths. The estimate treats every node as half full, which allows for inner nodes and
+/// rounding.
 const BTREE_NODE_BYTES: usize = 288;
 
 /// The size of a `BTreeMap` node with pairs of 32 bytes, as in the map of addresses.

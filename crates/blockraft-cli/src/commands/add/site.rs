@@ -16,7 +16,7 @@ pub(super) fn refuse_link(entries: &[AddedEntry]) -> Result<(), CommandError> {
         .hint("name the link's target, or add a trailing slash if it links to a directory"))
 }
 
-/// Warns of errors in the root's `_redirects` file.
+/// Warns of errors in the `_redirects` file in the root directory of the upload.
 pub(super) async fn warn(client: &Client, entries: &[AddedEntry], output: &Output) {
     let Some(root) = entries.last() else { return };
     let slash = if root.path.is_empty() { "" } else { "/" };

@@ -17,7 +17,7 @@ pub(super) enum Bottleneck {
     Client,
     /// Hashing the blocks at the nodes that receive them.
     Hash,
-    /// More puts arrive at once than a node processes concurrently.
+    /// Queueing at a node: more puts arrive at once than the node can process concurrently.
     Capacity,
     /// The disk with a node's blocks.
     BlockDisk(NodeId),
@@ -85,7 +85,8 @@ pub(super) fn bottleneck(
     })
 }
 
-/// A node's stage times are ignored if another node has received more than this many times as many puts.
+/// The maximum ratio between the put counts of the busiest node and another node. Beyond it, the other node's stage
+/// times are ignored in the search for the bottleneck.
 const PUTS_RATIO_MAX: u64 = 20;
 
 #[cfg(test)]

@@ -102,7 +102,8 @@ impl BenchLoad {
         self.measure(BenchOperation::Get, count, get).await
     }
 
-    /// Repeats `perform` until the time is over, `count` operations have begun, or `is_over` is set.
+    /// Repeats `perform` until the benchmark's duration has elapsed, `count` operations have begun, or `is_over` is
+    /// set.
     async fn measure<F, D>(&self, operation: BenchOperation, count: u64, perform: F) -> BenchResult
     where
         F: Fn(Client, u64) -> D + Clone + Send + Sync + 'static,

@@ -109,7 +109,8 @@ impl BucketWork {
         }
     }
 
-    /// The current state of the work. `begun` is the response to the request that started it.
+    /// Determines how far the checkpoint, purge or detach has progressed, from the bucket's status `now`. `begun` is
+    /// the status in the response to the request that started it.
     fn state(self, begun: &BucketStatus, now: &BucketStatus) -> BucketWorkState {
         match self {
             // Check for a completed detach before comparing the prefixes: after a takeover or a move, completing it
@@ -174,7 +175,8 @@ impl BucketWork {
     }
 }
 
-/// Tells the user that the work continues if a signal interrupts the wait.
+/// If a signal interrupts the command's wait, tells the user that the cluster continues the checkpoint, purge or
+/// detach.
 struct InterruptNotice<'a> {
     work: Option<BucketWork>,
     output: &'a Output,
@@ -188,7 +190,7 @@ impl Drop for InterruptNotice<'_> {
     }
 }
 
-/// The pause between two requests for the status.
+/// The pause between two polls of the bucket's status.
 const PAUSE: Duration = Duration::from_millis(250);
 
 /// The shortest time between two lines of progress.

@@ -42,7 +42,7 @@ pub(super) async fn sample(
     Ok(None)
 }
 
-/// Pins `roots`, and then reports the files whose sampled block isn't covered by a pin.
+/// Pins `roots`, and then reports each CAR file without roots whose first block isn't covered by a pin.
 pub(super) async fn check(
     client: &Client,
     files: &[(&Path, Option<&Cid>)],

@@ -102,7 +102,8 @@ impl BackedUpKey {
         !self.is_peer_key || list.keys.iter().any(|known| known.id == self.id && known.name.is_none())
     }
 
-    /// The name to store the key under. A key that the cluster still has keeps its present name.
+    /// The name to store the key under: its current name if the cluster already has the key, otherwise its name from
+    /// the backup.
     pub(super) fn name_in<'a>(&'a self, list: &'a KeyList) -> &'a str {
         let mut names = list.keys.iter().filter(|known| known.id == self.id).filter_map(|known| known.name.as_deref());
         names.find(|name| *name != SELF_KEY).unwrap_or(&self.name)

@@ -1,4 +1,4 @@
-//! Finds the pins for `pin expire`.
+//! Finds the pins whose expiry `pin expire` changes, and renews overdue pins.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The metadata of `pin add`, and the new values of `pin edit`.
+//! The arguments that set a pin's metadata in `pin add`, and its new values in `pin edit`.
 
 use blockraft_catalog::Owner;
 use blockraft_catalog::label::LABEL_BYTES_MAX;

@@ -12,7 +12,8 @@ use super::pieces::{self, FilePiece, FileToBlockError, InputFiles, ReceiverClose
 /// The blocks for one put request, and any errors from reading their files, in input order.
 pub(super) type PieceBatch = Vec<Result<FilePiece, FileToBlockError>>;
 
-/// A stream of batches: while one waits to be taken, the next is gathered.
+/// A stream of batches of blocks to put. While one batch waits for the consumer, a separate thread reads the next from
+/// the input files.
 #[derive(Debug)]
 pub(super) struct BatchStream {
     batches: mpsc::Receiver<PieceBatch>,

@@ -154,7 +154,8 @@ impl LostBlocks {
 }
 
 pub(super) const LISTED_MAX: usize = 10_000;
-/// The search for affected pins stops with a warning after this many blocks, pins and references. It can't follow the
-/// links of an unrepairable block, and ignores reference history.
+/// The maximum number of blocks, pins and references visited in the search for pins that depend on a lost block; beyond
+/// it, the search stops with a warning. The search can't follow the links of an unrepairable block, and ignores
+/// reference history.
 const STEPS_MAX: usize = 1_000_000;
 const READS_MAX: usize = 16;

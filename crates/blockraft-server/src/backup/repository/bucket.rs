@@ -23,8 +23,8 @@ impl Repository {
             || self.list().await?.backups.iter().any(|backup| backup.is_checkpoint))
     }
 
-    /// If the store has no backups, returns the name of the only cluster prefix that has a checkpoint. In that case,
-    /// lists the whole store.
+    /// Returns the name of the only cluster prefix that has a checkpoint, by listing the whole store. If the store has
+    /// backups of its own, returns `None` without that listing.
     ///
     /// # Errors
     /// [`BackupError::SeveralPrefixes`], or [`BackupError::Store`].

@@ -31,7 +31,7 @@ use crate::backup::repository::{bootstrap_id, lineage, omitted_keys};
 pub struct CreatedBackup {
     /// The manifest of the new backup.
     pub backup: BackupManifest,
-    /// The number of blocks that were copied.
+    /// The number of blocks that this backup copied into the repository.
     pub new_blocks: u64,
     /// The total size of the new packs, indexes and catalog chunks.
     pub written_bytes: u64,
@@ -39,7 +39,8 @@ pub struct CreatedBackup {
     pub lost: Vec<Multihash>,
     /// The total size of the existing packs that were reread to check them for damage.
     pub reread_bytes: u64,
-    /// The keys of the reread packs that were damaged. Their blocks were copied again, if the source still has them.
+    /// The object keys of existing packs that this backup read back and found damaged. Their blocks were copied again
+    /// from the source, if it still has them.
     pub damaged_packs: Vec<String>,
 }
 
@@ -157,8 +158,8 @@ impl Repository {
             blocks.resize(batch.len(), None);
             Ok::<Vec<_>, BackupError>(batch.into_iter().zip(blocks).collect())
         };
-        // A request starts only when the channel has a slot for its response. So no request times out while an upload
-        // is slow.
+        // Start a block request only when the channel has a slot for its response, so that no request times out while a
+        // slow upload holds up the channel.
         let (response_sender, mut response_receiver) = mpsc::channel(REQUESTS_MAX);
         let fetching = async move {
             let permits = stream::iter(lacking.cursor().batches(joins_request)).then(|batch| {

@@ -69,7 +69,8 @@ impl BlockEntry {
 }
 
 impl SortKey {
-    /// The leading part of the sort key, which is compared before the entry itself.
+    /// Returns the leading part of the sort key of `entry`. Entries with equal ranks are then compared by their own
+    /// ordering.
     const fn rank(self, entry: &BlockEntry) -> (u64, u32) {
         match self {
             Self::Name => (0, 0),

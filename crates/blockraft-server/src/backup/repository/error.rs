@@ -43,7 +43,7 @@ pub enum BackupError {
         /// The id of the oldest backup or restore point.
         oldest: String,
     },
-    /// It can't be determined which backup is the newest.
+    /// No backup was specified, and the newest one can't be determined.
     #[error(
         "specify a backup: the backups are of several clusters or bootstraps, or a clock or cluster was rolled back"
     )]
@@ -103,7 +103,7 @@ pub enum BackupError {
     Locked {
         /// The object key of the conflicting lock.
         key: String,
-        /// The time since the lock was renewed.
+        /// The number of seconds since the other command last renewed its lock.
         seconds: u64,
     },
     /// Another backup command presumed this one dead, and removed its lock.

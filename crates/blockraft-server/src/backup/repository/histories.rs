@@ -17,7 +17,8 @@ use crate::backup::repository::error::BackupError;
 
 /// The points at which forced recoveries and takeovers have forked from the old cluster's history in a prefix.
 ///
-/// The prefix holds the states of both histories until the old ones are deleted, and their times don't tell them apart.
+/// The bucket prefix holds the checkpoints and restore points of both histories until those of the old history are
+/// deleted, and their timestamps don't tell the histories apart.
 #[derive(Clone, Debug, Default)]
 pub struct HistoryForks {
     /// For each epoch, the id of the latest saved state from which a history adopted with `bucket adopt` has forked.

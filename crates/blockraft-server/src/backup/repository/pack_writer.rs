@@ -23,7 +23,8 @@ pub(crate) struct PackWriter {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum PackUploadCheck {
     Acknowledged,
-    /// The pack is read back and compared. Used for blocks whose other copy is about to be removed.
+    /// The uploaded pack is read back and compared with the bytes that were sent. Used when a prune rewrites blocks,
+    /// since it then deletes their old pack.
     ReadBack,
 }
 

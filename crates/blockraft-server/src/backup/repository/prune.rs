@@ -26,7 +26,7 @@ use crate::backup::repository::swarm_keys;
 pub struct PruneReport {
     /// The ids of the removed backups.
     pub removed: Vec<String>,
-    /// The number of remaining backups.
+    /// The number of backups that remain after the prune.
     pub kept: usize,
     /// The net number of bytes that the prune freed.
     pub freed_bytes: u64,

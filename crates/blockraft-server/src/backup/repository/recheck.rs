@@ -26,7 +26,7 @@ pub(crate) struct PackRecheckReport {
     /// Where the check stopped, to be recorded in the new backup's manifest.
     pub(crate) record: PackRecheckProgress,
     pub(crate) bytes: u64,
-    /// The keys of the packs that have lost a block.
+    /// The object keys of the packs in which a block is damaged or missing.
     pub(crate) damaged: Vec<String>,
     /// The pack inventory, for the caller to reuse; `None` if the check has rewritten an index, which makes it stale.
     pub(crate) inventory: Option<Arc<PackInventory>>,

@@ -19,7 +19,7 @@ use crate::backup::repository::restore::OnMissingBlocks;
 pub enum VerifyDepth {
     /// Reads manifests, catalogs and indexes, and compares the lengths of packs.
     Names,
-    /// Also hashes every block.
+    /// Does the checks of `Names`, and also reads and hashes every block.
     Blocks,
     /// Also rewrites the pack indexes to list exactly the intact blocks, so that the next backup uploads the damaged
     /// ones again.

@@ -12,7 +12,8 @@ impl UnderflowCount {
         self.take_above(0, count, amount);
     }
 
-    /// As [`take`](Self::take), for a count that can't be less than `minimum`.
+    /// Like [`take`](Self::take), but a count that would fall below `minimum` becomes `minimum`, and the underflow is
+    /// recorded.
     pub(crate) const fn take_above(&mut self, minimum: u64, count: &mut u64, amount: u64) {
         *count = match count.checked_sub(amount) {
             Some(rest) if rest >= minimum => rest,

@@ -20,7 +20,7 @@ impl Clients {
         self.sessions.is_empty() && self.imports.is_empty()
     }
 
-    /// Encodes the tables for a snapshot.
+    /// Encodes the sessions and the open imports for a snapshot.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         if self.imports.is_empty() {

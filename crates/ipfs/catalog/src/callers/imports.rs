@@ -29,7 +29,7 @@ use blockraft_table::table::{Change, KeyRange, Pair, View};
 /// The open imports at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OpenImports {
-    /// For each import, the last entry that opened or kept it alive.
+    /// For each open import, the index of the last log entry that opened it or kept it alive.
     open: BTreeMap<ImportId, LogIndex>,
 }
 
@@ -71,7 +71,7 @@ impl OpenImports {
         self.open.keys().next_back().map(|id| id.opened)
     }
 
-    /// Reads the table from `view`.
+    /// Reads the open imports from `view`.
     pub(crate) fn load(view: &dyn View, keys: KeySpace) -> Result<Self, LoadError> {
         let range = KeyRange { first: &keys.first(RecordKind::Imports), end: &keys.end(RecordKind::Imports) };
         let pairs = view.scan(range, IMPORTS_MAX + 1).map_err(LoadError::Table)?;
@@ -80,7 +80,7 @@ impl OpenImports {
         Self::of(open).map_err(LoadError::Record)
     }
 
-    /// The table as a list, for encoding.
+    /// Returns the open imports as a list, for encoding.
     pub(crate) fn list(&self) -> Vec<(ImportId, LogIndex)> {
         self.iter().collect()
     }
@@ -114,7 +114,7 @@ impl OpenImports {
 }
 
 impl ImportLimits {
-    /// The limit that all releases use: [`IMPORTS_MAX`].
+    /// The limit on open imports that every blockraft release uses: [`IMPORTS_MAX`].
     pub const FORMAT: Self = Self { imports_max: IMPORTS_MAX };
 }
 
@@ -137,14 +137,14 @@ impl<'a> ImportTableOverlay<'a> {
         Self { before, limits, changed: BTreeMap::new(), count: before.len() }
     }
 
-    /// The entry that opened the oldest open import.
+    /// The index of the log entry that opened the oldest open import.
     pub(crate) fn oldest(&self) -> Option<LogIndex> {
         let before = self.before.open.keys().find(|id| self.is_open(id));
         let changed = self.changed.iter().find(|(_, kept)| kept.is_some()).map(|(id, _)| id);
         before.into_iter().chain(changed).min().map(|id| id.opened)
     }
 
-    /// The entry that opened the newest open import.
+    /// The index of the log entry that opened the newest open import.
     pub(crate) fn newest(&self) -> Option<LogIndex> {
         let before = self.before.open.keys().rev().find(|id| self.is_open(id));
         let changed = self.changed.iter().rev().find(|(_, kept)| kept.is_some()).map(|(id, _)| id);

@@ -4,10 +4,12 @@ use crate::outcomes::dag_outcome::DagOutcome;
 use crate::outcomes::outcome::Outcome;
 use crate::pins::pin::PinMode;
 
-/// The stored outcome of a [request command](crate::RequestCommand), without any id.
+/// The code under which a session stores the outcome of a [request command](crate::RequestCommand). Any pin id or
+/// import id in the outcome is omitted.
 ///
-/// A session has one byte for each command, so the numbers are among those of [`Outcome`]. They are part of the stored
-/// format, and of the digest that members compare. The numbers 7 to 9 mean that the session refused the command.
+/// A session has one byte for each command, so these codes use the same range of numbers as [`Outcome`]. They are part
+/// of the stored format, and of the digest that members compare. The numbers 7 to 9 mean that the session refused the
+/// command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum StoredOutcomeCode {
     PinGoesOn = 1,
@@ -37,7 +39,7 @@ pub(crate) enum StoredOutcomeCode {
 }
 
 impl StoredOutcomeCode {
-    /// The code for an outcome.
+    /// Returns the code under which a session stores `outcome`.
     pub(crate) fn of(outcome: DagOutcome) -> Self {
         match outcome {
             DagOutcome::ImportOpened { .. } => Self::ImportOpenedOrPinKept,

@@ -41,7 +41,7 @@ impl Sessions {
         self.sessions.get(id)
     }
 
-    /// Whether the table has no session.
+    /// Whether there are no sessions.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.sessions.is_empty()
@@ -52,7 +52,7 @@ impl Sessions {
         self.sessions.iter()
     }
 
-    /// Reads the table from `view`.
+    /// Reads all sessions from `view`.
     pub(crate) fn load(view: &dyn View, keys: KeySpace) -> Result<Self, LoadError> {
         let range = KeyRange { first: &keys.first(RecordKind::Sessions), end: &keys.end(RecordKind::Sessions) };
         let pairs = view.scan(range, SESSIONS_MAX + 1).map_err(LoadError::Table)?;
@@ -64,7 +64,7 @@ impl Sessions {
         Ok(Self::of(sessions))
     }
 
-    /// Encodes the table for a snapshot.
+    /// Encodes all sessions for a snapshot.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         encode(&self.records())
@@ -120,7 +120,7 @@ impl Sessions {
 }
 
 impl SessionLimits {
-    /// The limits that all releases use: [`SESSIONS_MAX`] and [`OUTCOMES_MAX`].
+    /// The session limits that every blockraft release uses: [`SESSIONS_MAX`] and [`OUTCOMES_MAX`].
     pub const FORMAT: Self = Self { sessions_max: SESSIONS_MAX, outcomes_max: OUTCOMES_MAX };
 }
 
@@ -164,7 +164,8 @@ impl<'a> SessionTableOverlay<'a> {
         known
     }
 
-    /// Records the outcome of a command that was new to its session.
+    /// Stores the outcome of a command that was executed for the first time in its session, so that a retry gets the
+    /// same outcome.
     pub(crate) fn settle(&mut self, request_id: &RequestId, settled: RecordedOutcome) {
         // The session may be gone: if the command opened a new session, that may have evicted the command's own.
         let Some(session) = self.session(&request_id.session) else { return };
@@ -185,7 +186,7 @@ impl<'a> SessionTableOverlay<'a> {
         }
     }
 
-    /// Expires sessions until the table is within its limits.
+    /// Expires sessions until the numbers of sessions and of stored outcomes are within the `SessionLimits`.
     fn expire(&mut self) {
         while self.count > self.limits.sessions_max {
             self.expire_least_recent(|_| true);
@@ -229,5 +230,6 @@ pub const SESSIONS_MAX: usize = 4_096;
 /// The maximum number of outcomes in all sessions of a catalog together.
 pub(crate) const OUTCOMES_MAX: usize = 131_072;
 
-/// An upper bound on the encoded size of a table that is at both limits, with all integers of the maximum size.
+/// An upper bound on the encoded size of all sessions, in bytes. It assumes the maximum numbers of sessions and of
+/// outcomes, and the longest encoding of every integer.
 pub(crate) const ENCODED_BYTES_MAX: usize = SESSIONS_MAX * 64 + OUTCOMES_MAX * 32;

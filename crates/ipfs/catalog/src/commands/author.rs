@@ -10,9 +10,10 @@ use crate::owners::owner::Owner;
 pub struct CommandAuthor {
     /// The owner whose pins the command concerns.
     pub owner: Option<Owner>,
-    /// The creation time for a new pin.
+    /// The creation time to record if the command creates a pin.
     pub time: u64,
-    /// The expiry for a new pin. An existing pin keeps the later of the two expiries.
+    /// The expiry time to record if the command creates a pin. If the pin exists, it gets the later of its own expiry
+    /// and this one.
     pub expires: Option<u64>,
 }
 

@@ -81,7 +81,7 @@ pub enum BatchPushError {
     /// The block is too large to be inlined in the log. Store it durably in the block store instead.
     #[error("a block of {bytes} bytes is too long for the log, which takes at most {bytes_max}")]
     InlineTooLong {
-        /// The length of the block.
+        /// The length of the rejected block, in bytes.
         bytes: usize,
         /// The maximum size of a block that is inlined in the log.
         bytes_max: usize,
@@ -120,28 +120,28 @@ pub enum DecodeBatchError {
     /// The batch exceeds the format's size limit.
     #[error("a batch of {bytes} bytes is over the format's limit of {BATCH_BYTES_MAX}")]
     TooLong {
-        /// The length of the batch.
+        /// The length of the encoded batch, in bytes.
         bytes: usize,
     },
-    /// The number of commands can't be read.
+    /// The command count in the batch's header can't be decoded.
     #[error("reading the number of commands")]
     Count {
-        /// The error of postcard.
+        /// The error from the postcard deserializer.
         #[source]
         source: DeserializerError<UnexpectedEnd, Infallible>,
     },
     /// The batch has more commands than the format allows.
     #[error("{found} commands in one batch, at most {COMMANDS_MAX} are allowed")]
     TooMany {
-        /// The number of commands that the batch announces.
+        /// The number of commands that the batch's header declares.
         found: u32,
     },
     /// A command can't be read.
     #[error("reading command {number} of the batch")]
     Command {
-        /// The index of the command, from 0.
+        /// The index of the unreadable command in the batch, from 0.
         number: u32,
-        /// The error of postcard.
+        /// The error from the postcard deserializer.
         #[source]
         source: DeserializerError<UnexpectedEnd, Infallible>,
     },
@@ -151,7 +151,7 @@ pub enum DecodeBatchError {
     /// A block has more links than can be recorded.
     #[error("command {number} of the batch has links that can't be recorded")]
     Links {
-        /// The index of the command, from 0.
+        /// The index of the offending command in the batch, from 0.
         number: u32,
         /// The reason.
         #[source]
@@ -160,7 +160,7 @@ pub enum DecodeBatchError {
     /// A put has a length above the limit for blocks, or for inlined blocks.
     #[error("command {number} of the batch declares a block of {length} bytes, which is over the limit")]
     Length {
-        /// The index of the command, from 0.
+        /// The index of the offending put in the batch, from 0.
         number: u32,
         /// The block length that the put declares.
         length: u32,
@@ -170,7 +170,7 @@ pub enum DecodeBatchError {
     Bodies {
         /// The total length of the inlined blocks, according to the commands.
         named: u64,
-        /// The number of bytes after the commands.
+        /// The number of bytes that actually follow the commands in the batch.
         found: u64,
     },
 }
@@ -320,7 +320,7 @@ pub fn decode(body: &Bytes) -> Result<Vec<Request>, DecodeBatchError> {
     Ok(requests)
 }
 
-/// A command as encoded before the inlined bodies.
+/// The encoded form of a command. It omits the bytes of an inlined block, which follow all commands of the batch.
 ///
 /// The order of the variants is part of the format: it changes only with the version.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -341,7 +341,8 @@ enum WireCommand {
     Graph(DagCommand),
 }
 
-/// A request id and a command, as encoded before the inlined bodies. Version 1 has the command alone.
+/// A request id and a command, as encoded in the part of a batch that precedes the bytes of inlined blocks. Batch
+/// version 1 has no request id.
 type CommandHeader = (Option<RequestId>, WireCommand);
 
 impl WireCommand {
@@ -380,7 +381,7 @@ impl WireCommand {
         Ok((head, Bytes::new()))
     }
 
-    /// Whether applying the command may touch many blocks.
+    /// Whether applying the command may touch many blocks, so that it counts towards the per-batch limit `WALKS_MAX`.
     const fn walks(&self) -> bool {
         if let Self::Graph(DagCommand::Request(RequestCommand::Authored(command))) = self {
             return command.is_removal();
@@ -448,8 +449,8 @@ impl WireCommand {
 /// The maximum number of commands that the format allows in a batch.
 pub(crate) const COMMANDS_MAX: usize = 4_096;
 
-/// The format's limit per batch for commands that may touch many blocks: setting or removing a recursive pin, steps of
-/// gradual pins, and commands with lists of blocks.
+/// The maximum number, in one batch, of commands that may touch many blocks: setting or removing a recursive pin, steps
+/// of gradual pins, and commands with lists of blocks.
 pub(crate) const WALKS_MAX: usize = 16;
 
 /// The longest inlined block that the format allows, in bytes.

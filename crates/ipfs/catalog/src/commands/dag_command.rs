@@ -57,7 +57,7 @@ pub enum DagCommand {
     Publish {
         /// The import to end, if any.
         import: Option<ImportId>,
-        /// The pin that must be complete.
+        /// The pin that must be complete for the command to take effect, if any.
         pin: Option<PinId>,
         /// The reference change to apply.
         reference: Option<ReferenceChange>,
@@ -68,7 +68,7 @@ pub enum DagCommand {
     CollectOlder {
         /// The multihashes of the blocks to collect.
         names: Names,
-        /// A block is removed only if it was last put or renewed by an entry before this one.
+        /// A block is removed only if it was last put or renewed by a log entry with an index below this one.
         before: LogIndex,
     },
     /// Reset the age of blocks, as if they were put now, to protect them from garbage collection. A node proposes this

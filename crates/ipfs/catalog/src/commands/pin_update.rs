@@ -24,7 +24,8 @@ pub struct PinUpdate {
     pub name: Label,
     /// Restricts the selection to the pin with this id.
     pub id: Option<PinId>,
-    /// The new expiry in milliseconds since 1970, or `Some(None)` for none.
+    /// The pin's new expiry time in milliseconds since 1970. `Some(None)` removes the expiry, and `None` leaves it
+    /// unchanged.
     pub expires: Option<Option<u64>>,
     /// The new metadata. The pin keeps its own [`PIN_REQUEST_NOTE`](crate::PIN_REQUEST_NOTE).
     pub meta: Option<Notes>,

@@ -56,7 +56,7 @@ pub enum RequestCommand {
     ReplacePin {
         /// The pin to release.
         old: PinId,
-        /// The pin that must be complete.
+        /// The replacement pin, which must be complete before `old` is released.
         new: PinId,
     },
     /// Set, move or delete a reference.
@@ -71,8 +71,8 @@ pub enum RequestCommand {
     /// Create a gradual pin, or reuse the existing pin with the same root, CID version, mode and name. A new recursive
     /// pin doesn't traverse subgraphs that complete pins already protect.
     AddPin(NewPin),
-    /// Do the next step for a pin that [needs converting](crate::GradualPin::needs_converting). The outcome is
-    /// `PinGoesOn` while steps are left. Needs no request id.
+    /// Run the next conversion step for a pin that [needs converting](crate::GradualPin::needs_converting) before other
+    /// pins can share its DAG. The outcome is `PinGoesOn` while steps are left. Needs no request id.
     ConvertPin(PinId),
     /// Correct the recorded size of a pin that [needs measuring](crate::GradualPin::needs_measuring). Needs no request
     /// id.
@@ -122,7 +122,7 @@ pub enum RequestCommand {
     /// Backfill the pin index with pins that predate it: see
     /// [`next_index_step`](crate::CatalogReader::next_index_step). The outcome is `Done`. Needs no request id.
     IndexPins {
-        /// The last position in the pin listing to index; `None` to index all remaining pins.
+        /// The pins up to and including this cursor in the pin listing are indexed; `None` to index all remaining pins.
         through: Option<PinCursor>,
     },
     /// Expire pins, or change how many versions a reference retains.
@@ -241,8 +241,8 @@ pub struct NewPin {
     pub notes: Notes,
     /// Whether existing pins match the request only if their root has the same CID version.
     pub is_exact: bool,
-    /// Whether a direct pin is rejected if the root has a complete recursive pin, and a recursive pin replaces the
-    /// unnamed direct pin.
+    /// Whether direct and recursive pins of the root exclude each other: a direct pin is then rejected if the root has
+    /// a complete recursive pin, and a recursive pin replaces the root's unnamed direct pin.
     pub is_exclusive: bool,
     /// Whether the pin waits for missing blocks instead of being removed when the request fails. Such a request may
     /// also reuse a pin without a recorded CID version, since its client refers to the pin by id.

@@ -18,7 +18,7 @@ use crate::storage::record::{DecodeRecordError, decode, decode_as, encode, encod
 /// Per-block metadata: the codecs under which the block's links are recorded, and the pins that protect it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BlockRefs {
-    /// The codecs under which links of the block are recorded.
+    /// The codecs with which the block has been decoded to record its links. The links differ by codec.
     pub linked: BTreeSet<Codec>,
     /// The immediate pins whose root is this block.
     pub pins: BTreeSet<(Codec, PinMode)>,

@@ -224,7 +224,7 @@ impl<'a> DagRecordOverlay<'a> {
         Ok(Outcome::Unpinned)
     }
 
-    /// Whether a root has an immediate pin.
+    /// Whether `root` has an immediate pin of this mode: one that a single `Pin` command set.
     pub(crate) fn has_pin(&self, root: DagNodeId, mode: PinMode) -> Result<bool, ReadRowError> {
         Ok(self.block_refs(&root.multihash)?.pins.contains(&(root.codec, mode)))
     }

@@ -29,7 +29,7 @@ pub(crate) enum WalkCompletion {
 /// A DAG node whose block or links are missing from the catalog.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct MissingDagNode {
-    /// The DAG node.
+    /// The DAG node whose block or links are missing.
     pub dag_node: DagNodeId,
     /// Whether it is the block or its links that are missing.
     pub lack: MissingDagNodePart,
@@ -40,7 +40,7 @@ pub struct MissingDagNode {
 pub enum MissingDagNodePart {
     /// The block isn't in the catalog.
     Block,
-    /// The block is visible, but its links under this codec are not recorded.
+    /// The block is in the catalog, but its links haven't been recorded for the DAG node's codec.
     Links,
 }
 

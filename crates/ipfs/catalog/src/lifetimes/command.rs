@@ -15,7 +15,7 @@ use crate::pins::pin_id::PinId;
 pub enum LifetimeCommand {
     /// Record a voter's wall clock in the current [round](crate::ClockReports), or in a new one. Needs no request id.
     ReportClock {
-        /// The voter.
+        /// The voter that reports its clock.
         node: NodeId,
         /// The voter's wall clock time.
         time: u64,
@@ -36,23 +36,23 @@ pub enum LifetimeCommand {
     /// Set how many [versions](crate::ReferenceRetention) of a reference stay pinned. The outcome is `NotAllowed` for
     /// an invalid name or number.
     Keep {
-        /// The reference.
+        /// The name of the reference.
         name: Label,
         /// The number of versions to retain; 0 for none.
         versions: u8,
     },
     /// Record that a member serves a reference's target as a website. The outcome is `NotAllowed` for an invalid name.
     Serve {
-        /// The reference.
+        /// The name of the reference whose target is served.
         name: Label,
-        /// The member.
+        /// The member that serves the website.
         node: NodeId,
     },
     /// Undo [`Serve`](Self::Serve). The retained versions stay.
     StopServing {
-        /// The reference.
+        /// The name of the reference whose target is no longer served.
         name: Label,
-        /// The member.
+        /// The member that stops serving the website.
         node: NodeId,
     },
 }

@@ -37,7 +37,7 @@ impl PinStore {
 }
 
 impl GradualPin {
-    /// The pin's expiry time, if the pin can still expire.
+    /// The pin's expiry time; `None` if it has none, is already being released, or is an MFS pin.
     pub(crate) fn due(&self) -> Option<u64> {
         self.expires.filter(|_| self.phase != PinPhase::Releasing && !self.is_mfs_pin())
     }

@@ -28,7 +28,8 @@ pub struct ReferenceRetention {
 }
 
 impl ReferenceRetention {
-    /// The lifetime of a pin that is about to become a version, so that it expires if the reference is never moved.
+    /// The initial lifetime of a pin that is created to become a reference's next version. If the reference is never
+    /// moved to the pin's root, the pin expires after this time.
     pub const STAGING_TIME: Duration = Duration::from_secs(24 * 3_600);
 
     /// The effective number of versions to retain: `versions`, but at least 1.

@@ -40,7 +40,8 @@ impl PinIndexBacklog {
         IndexKeyTag::Backlog.key(keys, &[])
     }
 
-    /// Whether the pins at `pin_cursor` are in the index.
+    /// Whether the pin at `pin_cursor` is already in the pin index, given the backlog of pins that have yet to be
+    /// indexed.
     pub(crate) fn is_indexed(backlog: Option<Self>, pin_cursor: PinCursor) -> bool {
         backlog.is_none_or(|backlog| Some(pin_cursor) <= backlog.done || backlog.is_new(pin_cursor))
     }
@@ -65,7 +66,7 @@ impl PinIndexBacklog {
         Ok(())
     }
 
-    /// Applies [`RequestCommand::IndexPins`].
+    /// Adds more of the backlog's pins to the pin index, as [`RequestCommand::IndexPins`] requests.
     pub(crate) fn advance(
         store: &mut PinStore,
         view: &dyn View,

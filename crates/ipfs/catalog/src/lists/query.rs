@@ -92,8 +92,8 @@ pub(crate) enum QueryPosition {
 }
 
 impl PinListPosition {
-    /// The start of a search that bypasses the index and isn't sorted by time. This is the faster way to read all pins
-    /// of the cluster.
+    /// The initial cursor for a search that scans the pin records instead of the pin index, so its results aren't
+    /// sorted by time. This is the faster way to read all pins of the cluster.
     pub const UNSORTED: Self = Self(QueryPosition::Scan(None));
 
     /// Parses a search cursor from its `Display` form.

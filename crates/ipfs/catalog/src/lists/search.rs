@@ -85,7 +85,7 @@ impl PinSearch<'_> {
         let from = from.max(first.to_be_bytes().to_vec());
         let mut found = Vec::new();
         let mut looks = limit;
-        // Reading one extra entry shows whether another page follows.
+        // Both branches read one index entry more than the page examines, to learn whether another page follows.
         if let Some(name) = query.indexed_name() {
             found = ranks(view, &named(keys, owner, name), &from, last, looks + 1)?;
         } else {

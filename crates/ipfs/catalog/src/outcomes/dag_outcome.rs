@@ -16,7 +16,7 @@ use crate::tiering::command_position::CommandPosition;
 pub enum DagOutcome {
     /// A gradual pin was created. It protects no blocks yet.
     PinOpened {
-        /// The pin.
+        /// The id of the new pin.
         pin: PinId,
     },
     /// No change: a pin with this root, mode and name exists.
@@ -71,16 +71,17 @@ pub enum DagOutcome {
         /// The total size of the removed blocks in bytes.
         bytes: u64,
     },
-    /// No change: an open import began before the first `CollectOlder`, and therefore protects all blocks.
+    /// No change: garbage collection removed nothing, because an import that began before the cluster's first
+    /// `CollectOlder` command is still open. Such an import protects all blocks.
     CollectionHeld,
     /// The blocks that are in the catalog had their age reset, so they won't be garbage-collected until all currently
     /// open imports have ended.
     Renewed,
-    /// All [request commands](crate::RequestCommand) may be proposed.
+    /// The cluster version now allows all [request commands](crate::RequestCommand).
     Enabled,
     /// A new import was opened.
     ImportOpened {
-        /// The import.
+        /// The id of the new import.
         import: ImportId,
     },
     /// No change: the maximum number of imports is open.
@@ -88,7 +89,7 @@ pub enum DagOutcome {
     /// The root already had a complete pin with this mode and name. If that pin has another CID version, the returned
     /// `pin` is a different one and still has to be advanced.
     AlreadyPinned {
-        /// The pin with the requested CID version.
+        /// The id of the pin whose root has the requested CID version.
         pin: PinId,
     },
     /// No change: the pin already exists with different metadata.
@@ -105,7 +106,7 @@ pub enum DagOutcome {
         /// The position of the command in the log.
         stamp: CommandPosition,
     },
-    /// No change: the state of the bucket doesn't allow the command.
+    /// No change: the tiered storage command isn't allowed in the current state of the cluster's bucket.
     ColdRefused,
     /// The command succeeded, and has no result to report.
     Done,

@@ -9,7 +9,7 @@ use crate::commands::batch::COMMANDS_MAX;
 /// The outcome of one command, and the log entry in which the command was executed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct RecordedOutcome {
-    /// The outcome.
+    /// The effect of the command, or the reason why it had none.
     pub outcome: Outcome,
     /// The log entry in which the command was executed. For a retried command of a session, the first entry that
     /// contained it.
@@ -56,7 +56,7 @@ pub enum Outcome {
     TooManyCodecs,
     /// The pin was added, and all of its blocks are protected.
     Pinned,
-    /// The pin existed before.
+    /// No change: the pin already existed.
     AlreadyPinned,
     /// No change: blocks, or their links, are missing in the DAG below the root.
     /// [`CatalogReader::reach`](crate::CatalogReader::reach) lists what is missing.
@@ -85,7 +85,7 @@ pub enum DecodeOutcomesError {
     /// The list has a format version that this release doesn't support.
     #[error("outcome list version {found} is not supported; the newest supported version is {supported}")]
     Version {
-        /// The version of the list.
+        /// The format version of the outcome list.
         found: u8,
         /// The newest version that this release reads.
         supported: u8,
@@ -93,13 +93,13 @@ pub enum DecodeOutcomesError {
     /// The list is truncated in the middle of an outcome.
     #[error("the outcome list is truncated after {outcomes} outcomes")]
     Short {
-        /// The number of complete outcomes.
+        /// The number of outcomes that were decoded before the list ended.
         outcomes: usize,
     },
     /// The list has more outcomes than a batch can have commands.
     #[error("{found} outcomes in one list, at most {COMMANDS_MAX} are allowed")]
     TooMany {
-        /// The number of outcomes.
+        /// The number of outcomes in the rejected list.
         found: usize,
     },
     /// A list with outcomes of gradual pin or reference commands is malformed.

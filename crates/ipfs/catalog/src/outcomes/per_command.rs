@@ -15,7 +15,7 @@ use crate::outcomes::outcome::Outcome;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Error)]
 #[error("the outcome {outcome:?} doesn't match the submitted command")]
 pub struct MismatchedCommandOutcome {
-    /// The outcome.
+    /// The outcome that was returned, and that doesn't match the command.
     pub outcome: Outcome,
 }
 
@@ -144,7 +144,7 @@ command_outcomes! {
     LinkOutcome {
         /// The links of the block are recorded.
         Linked = Linked,
-        /// The links were recorded before, and stay unchanged.
+        /// No change: the block's links were already recorded.
         AlreadyLinked = AlreadyPresent,
         /// No change: the block isn't in the catalog.
         Absent = Absent,
@@ -158,7 +158,7 @@ command_outcomes! {
     PinOutcome {
         /// The pin was added, and all of its blocks are protected.
         Pinned = Pinned,
-        /// The pin existed before.
+        /// No change: the pin already existed.
         AlreadyPinned = AlreadyPinned,
         /// No change: blocks, or their links, are missing.
         Incomplete = Incomplete,

@@ -73,9 +73,9 @@ pub struct OwnerUpdate {
     pub quota: Option<Option<u64>>,
     /// Whether the owner may create public pins, whose names begin with `public/`.
     pub may_share: Option<bool>,
-    /// Further references that the owner may change.
+    /// The references to add to those that the owner may change.
     pub grant: Vec<Label>,
-    /// References that the owner may no longer change.
+    /// The references to remove from those that the owner may change.
     pub revoke: Vec<Label>,
 }
 

@@ -43,7 +43,7 @@ impl BlockQuotaCharges {
         decode_as(UPLOADS_VERSION, record).map(|(charges, uploads): (Self, _)| Self { uploads, ..charges })
     }
 
-    /// Encodes in the oldest version that can represent the record.
+    /// Encodes the record in the oldest format version that can represent it.
     pub(crate) fn encode(&self) -> Vec<u8> {
         if self.uploads.is_empty() { encode(self) } else { encode_as(UPLOADS_VERSION, &(self, &self.uploads)) }
     }

@@ -26,7 +26,8 @@ impl GradualPinOverlay {
         self.store.set_ledger(view, SoleUploaderRecord::key(self.store.keys, name), Some(encode(&origin)))
     }
 
-    /// Notes that `owner` is about to put a block in `session`.
+    /// Updates the block's `SoleUploaderRecord`, if it has one, before `owner` puts the block in `session`. The session
+    /// is added if the record belongs to `owner`; otherwise the record is removed.
     pub(super) fn expect_put(
         &mut self,
         dag: &DagRecordOverlay<'_>,

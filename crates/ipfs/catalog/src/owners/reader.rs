@@ -258,7 +258,8 @@ impl<T: Table> CatalogReader<T> {
         Ok(pin.bytes.saturating_add(row_in(view.as_ref(), keys, name)?.map_or(0, |row| u64::from(row.length))))
     }
 
-    /// Whether a pin [has stopped at its owner's quota](GradualPin::is_over_quota), and still can't continue.
+    /// Whether a pin [has stopped at its owner's quota](GradualPin::is_over_quota), and the quota still has too little
+    /// free space for the pin to continue.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).

@@ -21,7 +21,7 @@ pub struct OwnerRecord {
     pub references: BTreeSet<Label>,
     /// Whether the names of the owner's pins may begin with `public/`.
     pub may_share: bool,
-    /// The usage.
+    /// The owner's current storage usage.
     pub usage: OwnerUsage,
 }
 
@@ -33,7 +33,7 @@ pub struct OwnerUsage {
     pub pins: u64,
     /// The number of pins whose names begin with `public/`.
     pub shared_pins: u64,
-    /// The sum of the pinned roots' sizes. A block below two different roots counts twice.
+    /// The sum of the sizes of the pinned DAGs, in bytes. A block below two different roots counts twice.
     pub pinned_bytes: u64,
     /// The number of blocks that the owner has uploaded or fetched and that haven't been pinned since.
     pub uploaded_blocks: u64,

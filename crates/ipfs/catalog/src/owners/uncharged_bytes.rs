@@ -29,7 +29,8 @@ impl BytesOutsideQuota {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SoleUploaderRecord {
     pub(crate) owner: Owner,
-    /// The sessions of the owner's latest puts, newest first. A put in any other session removes the record.
+    /// The sessions of the owner's latest puts of the block, newest first. A put of the block in any other session
+    /// removes this record, because the owner may no longer be its only uploader.
     pub(crate) sessions: Vec<SessionId>,
     /// The block's length if it currently counts as the owner's garbage; otherwise `None`.
     pub(crate) garbage: Option<u32>,

@@ -167,7 +167,8 @@ impl GradualPinOverlay {
         Ok(DagOutcome::Done)
     }
 
-    /// Drops the charges for blocks that the last command pinned or removed, and updates the owners' garbage.
+    /// Refunds the quota charges for the blocks that the last command pinned or removed, and updates which blocks count
+    /// as their owners' garbage.
     pub(crate) fn discharge(&mut self, dag: &mut DagRecordOverlay<'_>) -> Result<(), ReadRowError> {
         self.drop_charges(dag)?;
         dag.discharged.iter().chain(&dag.unpinned).try_for_each(|name| self.review_garbage(dag, name))?;

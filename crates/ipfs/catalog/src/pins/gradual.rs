@@ -93,12 +93,12 @@ impl GradualPinOverlay {
         }
     }
 
-    /// Whether the rules of [`ClusterVersion::Upkeep`] apply. Valid after [`begin`](Self::begin).
+    /// Whether the cluster version is at least [`ClusterVersion::Upkeep`]. Call [`begin`](Self::begin) first.
     pub(crate) fn knows_upkeep(&self) -> bool {
         self.store.totals.as_ref().is_some_and(|totals| totals.version >= ClusterVersion::Upkeep)
     }
 
-    /// Whether the rules of [`ClusterVersion::Hosting`] apply.
+    /// Whether the cluster version is at least [`ClusterVersion::Hosting`].
     pub(crate) fn knows_hosting(&self) -> bool {
         self.store.totals.as_ref().is_some_and(|totals| totals.version >= ClusterVersion::Hosting)
     }
@@ -203,7 +203,7 @@ impl GradualPinOverlay {
         core::mem::take(&mut self.changed)
     }
 
-    /// The changes to write to the table.
+    /// Returns the pending record changes, to be written to the catalog's table.
     pub(crate) fn finish(self, collects_since: Option<LogIndex>) -> impl Iterator<Item = Change> {
         let totals = self.store.totals.map(|record| TotalsRecord { collects_since, ..record });
         let totals = totals.map(|record| Change::Set { key: self.keys.totals(), value: record.encode() });
@@ -242,7 +242,7 @@ impl GradualPinOverlay {
         Ok(DagOutcome::PinOpened { pin: id })
     }
 
-    /// Begins to release the blocks of a pin.
+    /// Begins to remove a pin. Later steps release its blocks.
     pub(crate) fn release(&mut self, dag: &DagRecordOverlay<'_>, id: &PinId) -> Result<DagOutcome, ReadRowError> {
         let Some(mut pin) = self.pin(dag, id)? else { return Ok(DagOutcome::PinAbsent) };
         if pin.phase == PinPhase::Releasing {

@@ -47,13 +47,14 @@ pub struct GradualPin {
     /// The owner.
     #[serde(skip)]
     pub owner: Option<Owner>,
-    /// The time of the first request, in milliseconds since 1970, if the request had an [author](crate::CommandAuthor).
+    /// The time at which the pin was first requested, in milliseconds since 1970, if the request had an
+    /// [author](crate::CommandAuthor).
     #[serde(skip)]
     pub created: Option<u64>,
     /// The pin's expiry time in milliseconds since 1970; `None` if it never expires.
     #[serde(skip)]
     pub expires: Option<u64>,
-    /// The block that didn't fit into the owner's quota in the last step.
+    /// The block at which the pin's last step stopped because it would exceed the owner's quota, if any.
     #[serde(skip)]
     pub(crate) stopped_at: Option<Box<Multihash>>,
     #[serde(skip)]
@@ -128,7 +129,7 @@ pub enum PinPhase {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct PinFrontier {
-    /// The number of DAG nodes that no step has examined yet.
+    /// The number of the pin's DAG nodes that have been reached, but that no step has examined yet.
     pub ahead: u64,
     /// The number of DAG nodes whose block or links were missing when a step examined them.
     pub lacking: u64,
@@ -188,7 +189,7 @@ impl GradualPin {
         PinRoot { vertex: self.root, version: self.terms.version }
     }
 
-    /// Encodes in the oldest version that can represent the record.
+    /// Encodes the pin's record in the oldest format version that can represent it.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let PinFrontier { visited, after_visited, .. } = self.frontier;
         if self.owner.is_some() || self.created.is_some() || self.expires.is_some() {
@@ -250,7 +251,7 @@ impl GradualPin {
             || (self.terms.version.is_none() && self.holding == HoldMode::Private && self.created.is_none())
     }
 
-    /// Whether the last step stopped at the owner's quota. There may be [free
+    /// Whether the pin's last step stopped because the owner's quota was full. The quota may have [free
     /// space](crate::CatalogReader::exceeds_quota) by now.
     #[must_use]
     pub const fn is_over_quota(&self) -> bool {
@@ -349,7 +350,7 @@ impl PinFrontier {
 
 /// The record version for a pin with [`PinAttributes`].
 const ATTRIBUTES_VERSION: u8 = 2;
-/// The record version for a pin with shared holds.
+/// The record format version for a pin that shares its per-DAG-node records with other pins.
 const SHARED_VERSION: u8 = 3;
 /// The record version for a pin with [`PinReplacementClaims`].
 const CLAIMS_VERSION: u8 = 4;

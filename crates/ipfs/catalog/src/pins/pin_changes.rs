@@ -29,7 +29,7 @@ impl PinChanges {
         self.count += pins.len() as u64;
     }
 
-    /// Discards the history, so that readers must assume that any pin may have changed.
+    /// Discards the list of recently changed pins, so that readers must assume that any pin may have changed.
     pub(crate) fn forget(&mut self) {
         self.last.clear();
         self.count += 1;

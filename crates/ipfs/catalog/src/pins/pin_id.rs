@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 pub struct PinId {
     /// The index of the log entry whose command created the pin.
     pub opened: LogIndex,
-    /// The position of the command in the entry, counted from 0.
+    /// The index, from 0, of the command that created the pin within its log entry.
     pub number: u32,
 }
 

@@ -57,7 +57,7 @@ pub type PinHold = (PinId, Codec);
 /// One page of a listing, with items of type `I` and a cursor of type `A`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PinPage<I, A> {
-    /// The items.
+    /// The items on this page.
     pub items: Vec<I>,
     /// The cursor to pass as `after` to get the next page; `None` on the last page. Earlier pages may be short, or even
     /// empty.

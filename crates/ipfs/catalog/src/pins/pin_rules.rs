@@ -125,7 +125,7 @@ impl PinRules<'_, '_> {
         Ok(outcome)
     }
 
-    /// Releases the pin of a failed request, unless another request may rely on the pin.
+    /// Releases the pin of a failed pin request, unless the pin is complete or another request may rely on it.
     pub(crate) fn abandon(&mut self, id: &PinId, notes: &Notes) -> Result<DagOutcome, ReadRowError> {
         let Some(mut pin) = self.gradual.pin(self.dag, id)? else { return Ok(DagOutcome::PinAbsent) };
         match pin.phase {

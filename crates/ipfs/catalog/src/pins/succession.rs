@@ -1,4 +1,5 @@
-//! The rules for replacing pins: a pin is released once its successor is complete, unless the pin was requested again.
+//! The rules for replacing pins. The old pin is released once the new pin is complete, unless a client has requested
+//! the old pin again in the meantime.
 
 use blockraft_table::table::Table;
 

@@ -29,7 +29,8 @@ pub(crate) struct RecordCounts {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct TotalsRecord {
     pub(crate) totals: RecordCounts,
-    /// The entry with the first [`CollectOlder`](crate::DagCommand::CollectOlder).
+    /// The index of the log entry with the cluster's first [`CollectOlder`](crate::DagCommand::CollectOlder) command,
+    /// if there has been one.
     pub(crate) collects_since: Option<LogIndex>,
     pub(crate) version: ClusterVersion,
 }
@@ -122,9 +123,9 @@ impl RecordCounts {
     }
 }
 
-/// The record version for a catalog that had a [`CollectOlder`](crate::DagCommand::CollectOlder).
+/// The record format version for a catalog that has applied a [`CollectOlder`](crate::DagCommand::CollectOlder).
 const COLLECTS_VERSION: u8 = 2;
-/// The record version for a catalog that had a request command.
+/// The record format version for a catalog that has applied a `RequestCommand`.
 const REQUESTS_VERSION: u8 = 3;
-/// The record version for a catalog with shared holds.
+/// The record format version for a catalog in which pins share their per-DAG-node records.
 const SHARES_VERSION: u8 = 4;

@@ -13,7 +13,8 @@ use crate::storage::keys::RecordKind;
 use crate::storage::record::encode;
 
 impl PinRules<'_, '_> {
-    /// Applies the [`UpdatePin`](crate::RequestCommand::UpdatePin) at `command_id`.
+    /// Applies an [`UpdatePin`](crate::RequestCommand::UpdatePin) command. `command_id` is the command's position in
+    /// the log.
     pub(crate) fn update(&mut self, command_id: PinId, update: &PinUpdate) -> Result<DagOutcome, ReadRowError> {
         let author = self.gradual.owner();
         let owner = update.owner.as_ref();

@@ -21,7 +21,7 @@ use crate::references::reserved::ReservedReferenceKind;
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct MfsCommit {
-    /// The root that the changes were applied to; `None` before the first change.
+    /// The MFS root that the changes were applied to; `None` if MFS has never been changed.
     pub expected: Option<ReferenceTarget>,
     /// The new root.
     pub root: ReferenceTarget,

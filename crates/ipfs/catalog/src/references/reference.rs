@@ -14,7 +14,7 @@ use crate::references::reserved::ReservedReferenceKind;
 pub struct Reference {
     /// The CID that the reference points to.
     pub target: ReferenceTarget,
-    /// The entry that set the reference to the CID.
+    /// The position of the log entry that set the reference to its current CID.
     pub set: Position,
     /// The previous CIDs with the entries that set them, newest first: at most [`HISTORY_MAX`].
     pub history: Vec<(ReferenceTarget, Position)>,

@@ -20,7 +20,7 @@ pub struct ReferencePage {
 }
 
 impl<T: Table> CatalogReader<T> {
-    /// A reference, if it exists.
+    /// Reads the reference `name`; `None` if it doesn't exist.
     ///
     /// # Errors
     /// As [`visible`](Self::visible).

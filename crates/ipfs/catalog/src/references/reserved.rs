@@ -3,7 +3,7 @@
 /// Declares all kinds of reserved references in one table, so that none can be added without a restore policy.
 macro_rules! kinds {
     ($($(#[$doc:meta])* $kind:ident = $name:literal, $on_restore:ident;)*) => {
-        /// The prefix of each kind, and what a restore does with it.
+        /// The name prefix of each kind of reserved reference, and whether a restore keeps references of that kind.
         const KINDS: &[(&str, ReferenceRestorePolicy)] = &[$((ReservedReferenceKind::$kind.prefix(), ReferenceRestorePolicy::$on_restore),)*];
 
         /// A kind of reserved reference.
@@ -29,7 +29,7 @@ macro_rules! kinds {
 kinds! {
     /// The state of audits, which compare the members' catalogs: their rounds, results and alarm.
     Audit = "audit/", Dropped;
-    /// A revoked key. A restored cluster has a new certificate authority, which never signed it.
+    /// A revoked key. A restored cluster has a new certificate authority, which never signed that key.
     RevokedKey = "lost-key/", Dropped;
     /// An HTTP token.
     Token = "token/", KeptWithTokens;
@@ -64,9 +64,9 @@ kinds! {
     Gateway = "gateway/", Kept;
     /// Marks a member that fetches from the IPFS network.
     Fetcher = "fetcher/", Kept;
-    /// A pin that is being fetched.
+    /// The job record of a pin whose content is being fetched from the IPFS network.
     FetchJob = "fetch/", Kept;
-    /// Further details of a fetch job.
+    /// A detail of a fetch job: its origins, the sources that it asked, or the reason why it failed.
     FetchNote = "fetch-note/", Kept;
     /// The member that is currently allowed to rebuild its catalog.
     Rebuild = "rebuild", Kept;

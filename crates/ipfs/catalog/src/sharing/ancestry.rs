@@ -16,7 +16,7 @@ use crate::storage::consistent_view::ReadRowError;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CoveringPinQuery {
     pub(crate) dag_node: DagNodeId,
-    /// Pins with a lower id are left out.
+    /// The lowest pin id to return.
     pub(crate) first: PinId,
     pub(crate) limit: usize,
 }
@@ -56,7 +56,8 @@ impl CoveringPinQuery {
         Ok(Some(pins.range(self.first..).take(self.limit).copied().collect()))
     }
 
-    /// Finds the pins by walking down from the oldest pins; `None` if the number of reads reaches `reads_max`.
+    /// Finds the pins that cover the DAG node by walking down from the root of each pin, oldest pin first. Returns
+    /// `None` if the number of record reads reaches `reads_max`.
     pub(crate) fn walk_down(
         self,
         shares: &SharedHoldsView<'_>,

@@ -35,7 +35,7 @@ struct PublicPinSearchCache {
     witnesses: BTreeMap<DagNodeId, PinId>,
     /// The previous contents of `witnesses`, moved here when that cache was last full.
     older: BTreeMap<DagNodeId, PinId>,
-    /// DAG nodes that no public pin covers. Valid only at the position `barren_at`.
+    /// The DAG nodes that are known not to be covered by any public pin. Valid only at the log position `barren_at`.
     barren: BTreeSet<DagNodeId>,
     barren_at: Option<Position>,
 }

@@ -328,8 +328,8 @@ impl<'run, 'view> SharedHoldPinStep<'run, 'view> {
         self.shares.get(dag_node, || record_in(self.dag.view(), &self.store.keys.share(dag_node)))
     }
 
-    /// Moves a DAG node's `DagNodeHoldRecord` out of the cache, and returns whether it is new. The caller must
-    /// [save](Self::save) it before looking up another.
+    /// Moves a DAG node's `DagNodeHoldRecord` out of the cache, or creates an empty one, and also returns whether it
+    /// was created. The caller must [save](Self::save) the record before looking up another.
     fn take_or_new(&mut self, dag_node: &DagNodeId) -> Result<(DagNodeHoldRecord, bool), ReadRowError> {
         let cached = self.shares.get_mut(dag_node, || record_in(self.dag.view(), &self.store.keys.share(dag_node)))?;
         let is_new = cached.value.is_none();

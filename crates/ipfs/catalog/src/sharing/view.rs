@@ -110,5 +110,5 @@ impl<'a> SharedHoldsView<'a> {
     }
 }
 
-/// Decoding this many links costs about as much as one lookup.
+/// The number of links that count as one record read, because decoding them costs about as much as one lookup.
 const LINKS_PER_READ: usize = 32;

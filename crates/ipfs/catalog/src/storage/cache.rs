@@ -18,7 +18,7 @@ pub(crate) struct RecordCache<K, V>(RefCell<CachedRecords<K, V>>);
 type CachedRecords<K, V> = IndexMap<K, CachedRecord<V>, RandomState>;
 
 pub(crate) struct CachedRecord<V> {
-    /// `None` for an absent or removed record.
+    /// The decoded record; `None` if it is absent or has been removed.
     pub(crate) value: Option<V>,
     pub(crate) is_changed: bool,
 }
@@ -103,7 +103,7 @@ impl<K: Copy + Ord + Hash, V: Clone> RecordCache<K, V> {
         self
     }
 
-    /// The changes to write to the table.
+    /// Returns the changes to the cached records, to be written to the catalog's table.
     pub(crate) fn finish(
         self,
         key_of: impl Fn(&K) -> Vec<u8>,

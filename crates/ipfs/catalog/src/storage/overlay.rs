@@ -72,7 +72,7 @@ impl RecordOverlay {
         changed.filter_map(|(key, value)| value.clone().map(|value| (key.clone(), value))).take(limit).collect()
     }
 
-    /// The changes to write to the table.
+    /// Returns the pending record changes, to be written to the catalog's table.
     pub(crate) fn finish(self) -> impl Iterator<Item = Change> {
         self.changed.into_iter().map(|(key, value)| match value {
             Some(value) => Change::Set { key, value },

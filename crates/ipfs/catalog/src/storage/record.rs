@@ -19,7 +19,7 @@ pub enum DecodeRecordError {
     /// The record has a format version that this release doesn't support.
     #[error("version {found} of the catalog's records is not supported, only version {supported} is")]
     Version {
-        /// The version of the record.
+        /// The format version of the stored record.
         found: u8,
         /// The version that this release reads.
         supported: u8,
@@ -27,14 +27,14 @@ pub enum DecodeRecordError {
     /// The record's value can't be deserialized.
     #[error("reading a record of the catalog")]
     Malformed {
-        /// The error of postcard.
+        /// The error from the postcard deserializer.
         #[source]
         source: DeserializerError<UnexpectedEnd, Infallible>,
     },
     /// The record has trailing bytes after its value.
     #[error("{bytes} trailing bytes after a catalog record")]
     Trailing {
-        /// The number of surplus bytes.
+        /// The number of bytes left over after the record's value.
         bytes: usize,
     },
     /// The key of a block's record does not end in a valid multihash.

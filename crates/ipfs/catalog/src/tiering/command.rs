@@ -18,7 +18,7 @@ pub struct TieringCommand {
     /// The [attachment id](crate::tiering::BucketTier::id) of the bucket that the command is for. The command is
     /// refused if the cluster's bucket has a different id.
     pub tier: u64,
-    /// The change.
+    /// The change to make to the state of tiered storage.
     pub change: TieringChange,
 }
 
@@ -76,7 +76,8 @@ pub enum TieringChange {
     /// Begin a checkpoint with this timestamp. While it is open, no pack that it may need can be removed. The position
     /// of this command is the checkpoint's id.
     BeginCheckpoint(u64),
-    /// Record that the checkpoint `.0` is stored except for its manifest, and needs no pack after `.1`.
+    /// Record that the checkpoint with the id `.0` is stored in the bucket except for its manifest. `.1` is the highest
+    /// id of a pack that may contain one of its blocks.
     CompleteCheckpoint(CommandPosition, CommandPosition),
     /// Record that the manifest of a checkpoint is stored.
     PublishCheckpoint(CommandPosition),
@@ -88,7 +89,8 @@ pub enum TieringChange {
     /// Request a purge, which erases all data of deleted blocks from the bucket. Rejected while there are earlier
     /// epochs whose objects the cluster hasn't adopted.
     WantPurge,
-    /// Record the completion of the purge that the command `.0` requested.
+    /// Record that a purge of deleted blocks from the bucket has finished. `.0` is the position of the `WantPurge`
+    /// command that requested it.
     EndPurge(CommandPosition),
     /// Record that the pack records were compared with the bucket in this epoch, and that all missing packs are marked
     /// as damaged.
@@ -103,9 +105,9 @@ pub enum TieringChange {
         folder: Label,
         /// The name of the marker object that identifies this cluster as the prefix's new user.
         holder: Label,
-        /// The new epoch.
+        /// The epoch in which this cluster writes its objects after the takeover.
         epoch: ClusterHistoryEpoch,
-        /// The epochs that have objects under the prefix.
+        /// The earlier epochs that have objects under the S3 prefix.
         former: Vec<ClusterHistoryEpoch>,
         /// The time of the last checkpoint or restore point that was begun under the prefix, in seconds since 1970.
         time: u64,
@@ -130,7 +132,7 @@ pub enum TieringChange {
     /// Start moving to a copy of the S3 prefix: freeze packs and checkpoints, and ask the members to check the copy.
     /// `Attach` cancels the move.
     BeginMove {
-        /// The name of the prefix, which is the same in the copy.
+        /// The name of the S3 prefix, which is the same in the original and in the copy.
         folder: Label,
         /// The value of `BucketTier::id` after the move.
         id: u64,
@@ -143,7 +145,7 @@ pub enum TieringChange {
     History(RestorePointHistoryChange),
 }
 
-/// At most [`NAMES_MAX`] blocks with the offsets of their bytes.
+/// At most [`NAMES_MAX`] blocks, each with the byte offset of its data in a pack.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(into = "Vec<(Multihash, u32)>", try_from = "Vec<(Multihash, u32)>")]
 pub struct BlockOffsets(pub(crate) Vec<(Multihash, u32)>);

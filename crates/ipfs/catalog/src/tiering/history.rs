@@ -19,7 +19,7 @@ pub struct RestorePointHistory {
     pub newest: RestorePoint,
     /// The restore point that was started most recently, which may not be stored yet.
     pub begun: RestorePoint,
-    /// The last command that requested a restore point.
+    /// The position of the last command that requested a restore point.
     pub wanted: CommandPosition,
     /// The voters that have announced that they are stopping, newest first.
     pub(crate) stopping: [Option<NodeId>; STOPPING_MAX],
@@ -33,7 +33,7 @@ pub struct RestorePoint {
     pub stamp: CommandPosition,
     /// The time of the restore point, in seconds since 1970.
     pub time: u64,
-    /// The time of the full checkpoint on which the point builds.
+    /// The time of the full checkpoint on which this restore point builds, in seconds since 1970.
     pub base: u64,
 }
 
@@ -43,7 +43,7 @@ pub struct RestorePoint {
 pub enum RestorePointHistoryChange {
     /// Enable restore points, which also makes each member keep a journal of changed catalog records.
     Keep,
-    /// Request a restore point of the current state or a later one.
+    /// Request a restore point that includes at least all commands applied so far.
     Want,
     /// Begin a restore point at the time `.0`, as an increment over the full checkpoint with the time `.1`.
     Begin(u64, u64),
@@ -74,7 +74,7 @@ impl RestorePointHistory {
         pack.is_verified && self.oldest.stamp < pack.changed
     }
 
-    /// Whether the member has announced that it is stopping, and hasn't returned.
+    /// Whether the member has announced that it is stopping, and hasn't since announced that it is running again.
     #[must_use]
     pub fn is_stopping(&self, node: NodeId) -> bool {
         self.stopping.contains(&Some(node))

@@ -21,7 +21,7 @@ pub enum TierLocation {
     },
     /// In a pack that has been verified by reading it back.
     Packed {
-        /// The pack.
+        /// The id of the pack.
         pack: CommandPosition,
         /// The byte offset of the block within the pack.
         offset: u32,
@@ -37,11 +37,11 @@ pub enum TierLocation {
 pub struct TieredBlock {
     /// The block.
     pub name: Multihash,
-    /// The length of the block.
+    /// The length of the block in bytes.
     pub length: u32,
     /// The id of the block's pack; `None` while the block is waiting to be packed.
     pub pack: Option<CommandPosition>,
-    /// The offset in the pack, or the position in the queue.
+    /// The block's byte offset in its pack, or its position in the upload queue if it isn't packed yet.
     pub at: u64,
 }
 

@@ -23,7 +23,7 @@ pub struct PackRecord {
     pub live: BlockTotals,
     /// The pack's lifecycle state.
     pub state: PackState,
-    /// The last command that sealed the pack or removed a block from it.
+    /// The position of the last command that sealed the pack or removed a block from it.
     pub changed: CommandPosition,
     /// The log position since which the pack may contain data of deleted blocks; `None` if it contains none.
     pub dead_since: Option<CommandPosition>,
@@ -42,7 +42,7 @@ pub enum PackState {
     Open,
     /// Blocks can only be removed from the pack.
     Sealed,
-    /// No block or checkpoint needs the object, so it may be deleted.
+    /// No block or checkpoint needs the pack any more, so its S3 object may be deleted.
     Condemned {
         /// When the pack was marked for deletion, in seconds since 1970.
         time: u64,

@@ -1,4 +1,4 @@
-//! A cluster's claim on an S3 prefix that it didn't create at its current bucket address.
+//! The record of the S3 prefix that a cluster has taken over from another cluster, or is moving to a copy of.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,7 +9,7 @@ use crate::pins::label::Label;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct BucketPrefixClaim {
-    /// The name of the prefix.
+    /// The name of the S3 prefix.
     pub folder: Label,
     /// The name of the marker object that identifies this cluster as the prefix's user. Set only after a takeover.
     pub holder: Option<Label>,

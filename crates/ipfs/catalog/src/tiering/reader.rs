@@ -27,7 +27,7 @@ pub struct PackedBlock {
     pub pack: PackRecord,
     /// The byte offset of the block within the pack.
     pub offset: u32,
-    /// The length of the block.
+    /// The length of the block in bytes.
     pub length: u32,
 }
 

@@ -19,7 +19,7 @@ use crate::tiering::tier::BucketTier;
 pub(crate) struct TieringRecordOverlay {
     keys: KeySpace,
     pub(super) tier: Option<BucketTier>,
-    /// The position of the current command.
+    /// The log position of the command that is being applied.
     pub(super) now: CommandPosition,
     records: RecordOverlay,
     /// Whether all stored location and pack records are to be deleted, so that lookups must ignore the table.

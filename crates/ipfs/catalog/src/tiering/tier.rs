@@ -42,13 +42,13 @@ pub struct BucketTier {
     pub packed: BlockTotals,
     /// The number of packs.
     pub packs: u64,
-    /// The total length of the packs.
+    /// The total size of the packs, in bytes.
     pub pack_bytes: u64,
     /// The number of packs that [need healing](PackRecord::needs_healing).
     pub damaged_packs: u64,
     /// The checkpoints, oldest first.
     pub checkpoints: Vec<Checkpoint>,
-    /// The time of the last checkpoint or restore point that was begun.
+    /// The timestamp of the most recently begun checkpoint or restore point, in seconds since 1970.
     pub checkpoint_time: u64,
     /// The position of the last command that requested a checkpoint.
     pub checkpoint_wanted: CommandPosition,
@@ -58,7 +58,7 @@ pub struct BucketTier {
     pub purge_wanted: CommandPosition,
     /// The position of the last purge request that has been completed.
     pub purged: CommandPosition,
-    /// The restore points, from [`Upkeep`](crate::ClusterVersion::Upkeep) on.
+    /// The state of the restore points. Present only from cluster version [`Upkeep`](crate::ClusterVersion::Upkeep) on.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "trailing", default)]
     pub history: Option<RestorePointHistory>,
     /// The S3 prefix after a takeover or a move. It can be set only if `history` is, because the fields are decoded by
@@ -109,13 +109,13 @@ pub enum BackfillProgress {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Checkpoint {
-    /// The command that began the checkpoint.
+    /// The position of the command that began the checkpoint, which is also the checkpoint's id.
     pub begun: CommandPosition,
     /// The highest id of a pack that may contain a block of the checkpoint.
     pub through: CommandPosition,
     /// The checkpoint's time in seconds since 1970; greater than that of any earlier checkpoint.
     pub time: u64,
-    /// The epoch of the checkpoint.
+    /// The epoch of the cluster's history in which the checkpoint was begun.
     pub epoch: ClusterHistoryEpoch,
     /// The checkpoint's lifecycle state.
     pub state: CheckpointState,
@@ -128,20 +128,21 @@ pub enum CheckpointState {
     Open,
     /// Everything except the checkpoint's manifest is stored, so the manifest may be written.
     Complete,
-    /// The manifest is stored.
+    /// The checkpoint's manifest is stored in the bucket.
     Published,
     /// The checkpoint is marked for deletion: its manifest and its copy of the catalog may be removed.
     Dropped,
 }
 
 impl BucketTier {
-    /// Whether blocks have locations in tiered storage.
+    /// Whether the bucket is attached or being detached, so that blocks have locations in tiered storage.
     #[must_use]
     pub const fn is_in_use(&self) -> bool {
         matches!(self.phase, TierPhase::Attached | TierPhase::Detaching)
     }
 
-    /// Whether the cluster may remove objects of `epoch`.
+    /// Whether the cluster may delete the S3 objects of `epoch`: true for its current epoch, and for those that it has
+    /// adopted.
     #[must_use]
     pub fn owns(&self, epoch: ClusterHistoryEpoch) -> bool {
         epoch == self.epoch || self.adopted.contains(&epoch)
@@ -207,7 +208,7 @@ impl BucketTier {
         pack.is_verified && self.checkpoints.iter().any(may_need)
     }
 
-    /// The last command that a checkpoint or a restore point in the bucket includes.
+    /// The position of the last command that is included in the newest published checkpoint or restore point.
     #[must_use]
     pub fn saved(&self) -> CommandPosition {
         let checkpoint = self.published().next_back().map(|checkpoint| checkpoint.begun);

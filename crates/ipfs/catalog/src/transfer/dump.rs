@@ -73,7 +73,7 @@ pub struct DumpedPin {
     pub expires: Option<u64>,
 }
 
-/// The next page to read.
+/// Identifies the page of a dump that is read next.
 enum DumpCursor {
     State,
     Rows(Option<Multihash>),

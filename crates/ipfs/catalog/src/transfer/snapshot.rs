@@ -241,9 +241,9 @@ pub enum SnapshotImportError {
     /// The snapshot is incomplete, or its block records don't match the totals in the manifest.
     #[error("snapshot block count or sizes don't match: expected {expected} blocks, received {found}")]
     Totals {
-        /// The number of blocks in the manifest.
+        /// The number of blocks according to the snapshot's manifest.
         expected: u64,
-        /// The number of blocks written.
+        /// The number of block records that the importer has written.
         found: u64,
     },
     /// The sessions and imports can't be decoded.
@@ -461,7 +461,7 @@ impl<T: Table> SnapshotImporter<T> {
         }
     }
 
-    /// Starts over with another snapshot.
+    /// Resets the importer's progress, so that it can import another snapshot from the beginning.
     pub const fn restart(&mut self) {
         self.after = None;
         self.blocks = 0;
@@ -491,7 +491,7 @@ pub enum SnapshotInstallError {
     /// The inactive storage slot has no complete snapshot, or its snapshot ends at a different log entry.
     #[error("this node has no complete snapshot at entry {index}")]
     Absent {
-        /// The last entry that the snapshot should cover.
+        /// The index of the log entry at which the snapshot was expected to end.
         index: LogIndex,
     },
     /// The catalog has already applied the last entry of the snapshot: installing it would roll the catalog back.

@@ -80,7 +80,8 @@ impl<'a> HamtBuilder<'a> {
             if position == ShardPosition::ROOT {
                 return Ok(trie.encode(slots, metadata));
             }
-            // A shard's only remaining entry moves up into the parent.
+            // A shard is needed only if it has several links, or links to a shard below. Otherwise its only entry moves
+            // up into the parent shard.
             let is_needed = slots.len() > 1 || slots.values().any(|slot| slot.name.is_empty());
             slot = if is_needed {
                 Some(trie.encode(slots, Metadata::NONE).into_slot())
@@ -172,7 +173,7 @@ impl ShardPosition {
         Self { bits: self.bits + bits, path: self.path << bits | index as u64 }
     }
 
-    /// Whether a hash belongs below this position.
+    /// Whether `hash` begins with this position's bits, so that its name belongs in this shard or below it.
     fn leads(self, hash: u64) -> bool {
         match u64::BITS.checked_sub(self.bits) {
             Some(u64::BITS) => true,
@@ -290,5 +291,5 @@ pub(crate) fn hash(name: &[u8]) -> u64 {
     last(h1).wrapping_add(last(h2))
 }
 
-/// The multicodec number of the hash.
+/// The multicodec code of MurmurHash3, which shards use to hash names.
 const MURMUR3: u64 = 0x22;

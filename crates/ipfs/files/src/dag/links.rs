@@ -50,13 +50,13 @@ pub enum ReadLinksError {
     /// More links than allowed.
     #[error("the block links to more than {links_max} others")]
     TooMany {
-        /// The limit.
+        /// The maximum number of links allowed in one block.
         links_max: usize,
     },
     /// The encoded links take more bytes than allowed.
     #[error("the CIDs of the linked blocks take more than {bytes_max} bytes")]
     TooLong {
-        /// The limit.
+        /// The maximum encoded size of one block's links, in bytes.
         bytes_max: usize,
     },
     /// A dag-jose block that isn't a dag-cbor value.
@@ -109,7 +109,8 @@ pub fn links(codec: Codec, bytes: &[u8], limits: LinksLimits) -> Result<Vec<Cid>
 pub fn stored(mut cids: Vec<Cid>, limits: LinksLimits) -> Result<Vec<Cid>, ReadLinksError> {
     let mut found = Vec::new();
     cids.reverse();
-    // The links inside an identity CID are together shorter than the CID, which bounds the work.
+    // The work is bounded although the loop adds to `cids`: the links inside an identity CID are together shorter than
+    // that CID.
     while let Some(cid) = cids.pop() {
         match cid.target() {
             CidTarget::Stored(_) => found.push(cid),
@@ -179,7 +180,7 @@ impl LinksLimits {
 }
 
 impl Default for LinksLimits {
-    /// 10,000 links and 512 KiB.
+    /// Allows a block 10,000 links with an encoded size of 512 KiB in total.
     fn default() -> Self {
         Self { links_max: 10_000, bytes_max: 512 * 1024 }
     }

@@ -6,7 +6,7 @@ use thiserror::Error;
 #[derive(Clone, Debug)]
 pub(crate) struct FieldReader<'a> {
     rest: &'a [u8],
-    /// Offset of `rest` in the outermost message.
+    /// The byte offset of the unread bytes (`rest`) in the outermost protobuf message.
     offset: usize,
 }
 
@@ -26,7 +26,7 @@ pub(crate) enum FieldValue<'a> {
     Fixed64([u8; 8]),
     Bytes {
         bytes: &'a [u8],
-        /// Offset of the first of `bytes`.
+        /// The byte offset at which `bytes` begins in the outermost protobuf message.
         offset: usize,
     },
     Fixed32([u8; 4]),

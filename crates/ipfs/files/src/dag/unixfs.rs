@@ -70,13 +70,13 @@ pub enum DecodeUnixFsError {
     /// The data isn't a valid protobuf message.
     #[error("byte {offset}: not a valid UnixFS message")]
     Malformed {
-        /// Offset within the data.
+        /// The byte offset of the error in the UnixFS message.
         offset: usize,
     },
     /// A known field has the wrong wire type.
     #[error("byte {offset}: UnixFS field {number} has the wrong wire type")]
     FieldType {
-        /// Offset within the data.
+        /// The byte offset of the field in the UnixFS message.
         offset: usize,
         /// The field's number.
         number: u64,

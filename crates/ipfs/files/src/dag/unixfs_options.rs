@@ -25,7 +25,7 @@ use crate::dag::protobuf::push_varint;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub struct UnixFsOptions {
-    /// The common settings.
+    /// The commonly used settings, such as the CID version, the chunk size and the leaf format.
     pub profile: UnixFsProfile,
     /// The hash function. Any other than sha2-256 gives CIDv1, whatever the profile says.
     pub hash: HashCode,
@@ -64,7 +64,7 @@ pub enum UnixFsOptionsError {
         /// The rejected chunker string.
         text: String,
     },
-    /// The chunks would be empty, or not fit a block.
+    /// The chunker's chunks would be empty, or too large for a block.
     #[error("chunker {text:?} is not supported: a chunk has 1 to {bytes_max} bytes")]
     ChunkBytes {
         /// The rejected chunker string.
@@ -72,13 +72,13 @@ pub enum UnixFsOptionsError {
         /// The maximum chunk size in bytes.
         bytes_max: usize,
     },
-    /// The lengths of `rabin` are too small, or out of order.
+    /// The chunk sizes of a `rabin` chunker don't satisfy `16 <= MIN < AVG < MAX`.
     #[error("chunker {text:?} is not supported: it needs 16 <= MIN < AVG < MAX, and MIN is AVG/3 by default")]
     RabinBytes {
         /// The rejected chunker string.
         text: String,
     },
-    /// Too few or too many links in a node of a file.
+    /// The option `max-file-links` is below 2 or above `FILE_LINKS_MAX`.
     #[error("option max-file-links must be from 2 to {FILE_LINKS_MAX}")]
     FileLinks,
     /// The inline limit is larger than an identity CID can store.
@@ -191,7 +191,8 @@ impl UnixFsOptions {
         (*self.chunker.lengths(self.profile.chunk_bytes).start()).max(1)
     }
 
-    /// Hashes a dag-pb node. The CID may be an identity CID.
+    /// Hashes an encoded dag-pb node, and returns the block with its CID. That is an identity CID if the options inline
+    /// the block.
     pub(crate) fn name_node(&self, bytes: Vec<u8>) -> BlockWithCid {
         self.name(Codec::DAG_PB, Block::hash(self.hash, Bytes::from(bytes)))
     }

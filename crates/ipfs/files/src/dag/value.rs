@@ -23,7 +23,7 @@ use crate::dag::foreign::{ParsedCid, UnsupportedHashCid};
 /// ```
 #[derive(Clone, Debug, PartialEq)]
 pub enum Value {
-    /// Nothing.
+    /// The null value.
     Null,
     /// True or false.
     Bool(bool),
@@ -78,13 +78,13 @@ pub enum DecodeValueError {
     /// The block ends inside of a value.
     #[error("the block ends at byte {at}, inside of a value")]
     Truncated {
-        /// The offset of the end.
+        /// The byte offset at which the block ends.
         at: usize,
     },
     /// The input doesn't match the codec's grammar.
     #[error("byte {at}: expected {expected}")]
     Unexpected {
-        /// The offset.
+        /// The byte offset of the unexpected input in the block.
         at: usize,
         /// A description of what was expected.
         expected: &'static str,
@@ -92,7 +92,7 @@ pub enum DecodeValueError {
     /// A construct that CBOR or JSON allows, but IPLD doesn't.
     #[error("byte {at}: {found} can't be part of an IPLD value")]
     Forbidden {
-        /// The offset.
+        /// The byte offset of the forbidden construct in the block.
         at: usize,
         /// A description of the forbidden construct.
         found: &'static str,
@@ -100,13 +100,13 @@ pub enum DecodeValueError {
     /// Text that isn't UTF-8.
     #[error("byte {at}: the text isn't UTF-8")]
     Text {
-        /// The offset.
+        /// The byte offset of the invalid text in the block.
         at: usize,
     },
     /// A link's CID is invalid or unsupported.
     #[error("byte {at}: the link's CID is invalid or unsupported")]
     Link {
-        /// The offset.
+        /// The byte offset of the link in the block.
         at: usize,
         /// The cause.
         source: ParseCidError,
@@ -114,13 +114,13 @@ pub enum DecodeValueError {
     /// Lists and maps are nested more than [`DEPTH_MAX`] deep.
     #[error("byte {at}: more than {DEPTH_MAX} levels of nested lists and maps")]
     TooDeep {
-        /// The offset.
+        /// The byte offset in the block at which the nesting limit was exceeded.
         at: usize,
     },
     /// More than [`ITEMS_MAX`] values.
     #[error("byte {at}: more than {ITEMS_MAX} values in a block; read the block as bytes")]
     TooMany {
-        /// The offset.
+        /// The byte offset in the block at which the limit on the number of values was exceeded.
         at: usize,
     },
     /// A map has the same key twice.
@@ -129,10 +129,10 @@ pub enum DecodeValueError {
         /// The duplicate key.
         name: String,
     },
-    /// Bytes after the value.
+    /// The block has trailing bytes after the end of its value.
     #[error("byte {at}: trailing bytes after the value")]
     Trailing {
-        /// The offset of the first surplus byte.
+        /// The byte offset of the first trailing byte in the block.
         at: usize,
     },
 }

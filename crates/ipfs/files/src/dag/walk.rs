@@ -97,7 +97,7 @@ pub enum DagScope {
 /// Whether a block that is linked several times is visited again, like a trustless gateway's `dups` parameter.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum DuplicatePolicy {
-    /// A single visit per multihash and codec.
+    /// Each combination of multihash and codec is visited only once, however many links lead to it.
     #[default]
     Skipped,
     /// A block is visited once for every link to it. Even a small DAG can have a huge number of paths, so set
@@ -155,7 +155,7 @@ pub enum VisitedBlock {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum WalkError {
-    /// A block without readable links.
+    /// A block's links can't be read.
     #[error("the links of {cid} can't be read")]
     Links {
         /// The block.
@@ -166,7 +166,7 @@ pub enum WalkError {
     /// The walk exceeded one of its `WalkLimits`.
     #[error("the DAG traversal at {cid} exceeds the limit of {budget} {of}")]
     Budget {
-        /// The first block beyond the budget.
+        /// The block at which the walk exceeded the limit.
         cid: Box<Cid>,
         /// What the limit counts, such as `blocks` or `bytes`.
         of: &'static str,
@@ -178,7 +178,7 @@ pub enum WalkError {
         "the DAG traversal must track more than {remembered_max} links; traverse smaller parts, or raise the limit"
     )]
     Memory {
-        /// The limit.
+        /// The maximum number of visited and pending links that the walk may remember.
         remembered_max: usize,
     },
 }
@@ -235,7 +235,8 @@ impl DagWalk {
         for PendingVisit { cid, .. } in self.pending.iter().rev().take(LOOK_AHEAD * self.options.parallel) {
             let Some(multihash) = cid.multihash().filter(|_| !self.is_seen(cid)) else { continue };
             let is_full = self.options.parallel <= self.in_flight || self.options.ahead_bytes <= self.held_bytes;
-            // The next block in order is always requested, because the walk can't advance without it.
+            // Stop at the limits on requests and memory, except for the block that is visited next: the walk can't
+            // advance without it.
             if (is_full || blocks <= wanted.len()) && !is_next {
                 break;
             }
@@ -448,8 +449,8 @@ fn held_bytes(block: &Block) -> usize {
 }
 
 impl Default for WalkOptions {
-    /// Visits each block below the roots once, without budgets; 32 blocks in flight, 32 MiB ahead, and 4 million
-    /// remembered links.
+    /// Visits each block below the roots once, without `WalkLimits`. Allows 32 blocks in flight, 32 MiB of blocks that
+    /// arrived early, and 4 million remembered links.
     fn default() -> Self {
         Self {
             scope: DagScope::default(),

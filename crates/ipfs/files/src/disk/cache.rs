@@ -32,7 +32,7 @@ pub struct FileCache {
     path: PathBuf,
     /// The records of earlier runs.
     known: HashMap<Bytes, CacheRecord>,
-    /// The records of the files that this run has read.
+    /// The encoded cache records of the files that this run has read.
     added: Vec<u8>,
     /// When the cache was opened, in nanoseconds since 1970.
     pub(crate) opened: i128,
@@ -41,9 +41,10 @@ pub struct FileCache {
 
 #[derive(Debug)]
 struct CacheRecord {
-    /// All fields but the key.
+    /// The encoded fields of the record, except for its key.
     fields: Bytes,
-    /// How many earlier runs added records without seeing this file. `None` once this run has seen it.
+    /// The number of earlier runs that added records to the cache without encountering this file. `None` once this run
+    /// has encountered it.
     missed: Option<u8>,
 }
 

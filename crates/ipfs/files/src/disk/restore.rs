@@ -50,7 +50,7 @@ pub struct RestoreSummary {
     pub files: u64,
     /// The total size of the files in bytes.
     pub bytes: u64,
-    /// The part of `bytes` that [`resume`] found on the disk.
+    /// The part of `bytes` that [`resume`] found already on disk, and didn't have to write.
     pub found_bytes: u64,
     /// Whether any stored mode or modification time wasn't fully applied. Setuid and setgid bits are never applied, and
     /// a file system may reject other metadata.
@@ -81,7 +81,7 @@ pub enum RestoreError {
     /// The disk can't be written.
     #[error("writing {}", path.display())]
     Write {
-        /// The target, or the entry in the unfinished copy.
+        /// The path that couldn't be written: the restore's target, or an entry in its temporary copy.
         path: PathBuf,
         /// The cause.
         source: io::Error,
@@ -343,7 +343,8 @@ impl RestoreContext<'_> {
         }
     }
 
-    /// Completes or replaces the entry that was `found` at `path`.
+    /// Completes or replaces the file, link or directory that already exists at `path`. `found` is its metadata on
+    /// disk.
     async fn complete(
         &self,
         content: Content,

@@ -25,8 +25,8 @@ impl PendingDirectoryMetadata {
         }
     }
 
-    /// Applies the modes and times, and returns whether all were applied. Works from the deepest directory up, since a
-    /// mode may block access to the directories below, or open them to other users.
+    /// Sets the stored modes and times of the restored directories, and returns whether all were applied. Works from
+    /// the deepest directory up, since a mode may block access to the directories below, or open them to other users.
     pub(super) fn apply(&self) -> bool {
         let skipped = self.directories.iter().rev().filter(|(path, metadata)| !stamp(path, *metadata));
         skipped.count() == 0

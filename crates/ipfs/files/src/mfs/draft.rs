@@ -265,7 +265,8 @@ impl<'a> MfsDraft<'a> {
         if path.names.is_empty() {
             return Err(MfsError::RootRemoval);
         }
-        // With `force`, an entry is removed even if its block isn't UnixFS.
+        // With `force`, check only that the entry exists, without reading its block, so that it is removed even if the
+        // block isn't UnixFS.
         if force && !self.tree.has(path).await? {
             return Ok(());
         }
@@ -292,7 +293,8 @@ impl<'a> MfsDraft<'a> {
         self.tree.set(path, Some(&again.after)).await
     }
 
-    /// Like `file_to_write`, but creates no directories in the draft.
+    /// Returns the file as it is before a write. Like `file_to_write`, but leaves no new parent directories in the
+    /// draft.
     async fn file_before(&mut self, path: &MfsPath, options: WriteOptions) -> Result<Box<MfsStat>, MfsError> {
         let root = self.tree.root.clone();
         let before = self.file_to_write(path, options).await;

@@ -45,7 +45,8 @@ pub enum MfsError {
     /// A directory can't be moved into itself.
     #[error("{0} can't be moved into itself")]
     IntoItself(MfsPath),
-    /// The change would alter an entry, and the draft [only adds](crate::mfs::MfsDraft::adding_only).
+    /// The change would replace, modify or remove an existing entry, but the draft [allows only
+    /// additions](crate::mfs::MfsDraft::adding_only).
     #[error("{0} exists, and may not be changed")]
     Protected(MfsPath),
     /// The file was changed concurrently during a large write. The caller must [rewrite](crate::mfs::MfsDraft::rewrite)

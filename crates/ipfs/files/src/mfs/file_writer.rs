@@ -52,7 +52,7 @@ pub(super) async fn write_file<'a>(
     write(access, &|_| {}, produce).await?.0
 }
 
-/// Reads `input` within the memory budget.
+/// Reads `input` as a stream of pieces, reserving memory for them from the sink's memory budget.
 pub(super) fn read_pieces<'a>(
     input: impl AsyncRead + Unpin + Send + 'a,
     sink: &BlockSink,
@@ -78,7 +78,8 @@ struct MfsFileWriter<'a> {
     raw_zeros: bool,
     /// The most recent zero-filled leaf, which is reused for further zero leaves of the same size.
     zero_leaf: Option<MfsStat>,
-    /// The last overwritten node at each depth. An append reopens these, possibly before the sink has stored them.
+    /// For each depth in the file's DAG, the node that this write changed last, with its new CID. Appending reads these
+    /// nodes from here, because the sink may not have stored them yet.
     overwritten: BTreeMap<usize, (Cid, UnixFsNode)>,
 }
 

@@ -18,9 +18,9 @@ use crate::tree::EntryKind;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct MfsStat {
-    /// The root.
+    /// The root CID of the file, directory or symlink.
     pub cid: Cid,
-    /// The kind.
+    /// Whether the entry is a file, a directory or a symlink.
     pub kind: EntryKind,
     /// The length in bytes of a file or of a symlink's target; 0 for a directory.
     pub size: u64,

@@ -21,7 +21,7 @@ pub struct AddedEntry {
     pub path: Bytes,
     /// The CID of the entry's root block.
     pub cid: Cid,
-    /// The kind.
+    /// Whether the entry is a file, a directory or a symlink.
     pub kind: EntryKind,
     /// The total size in bytes of the entry's blocks, counting a repeated block each time.
     pub total_size: u64,

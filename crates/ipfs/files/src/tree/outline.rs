@@ -23,13 +23,13 @@ pub enum TreeError {
     /// A file or link has the path of a directory.
     #[error("{:?} is both a file and a directory", String::from_utf8_lossy(path))]
     FileAndDirectory {
-        /// The path.
+        /// The path that is used for both a directory and a file or link.
         path: Bytes,
     },
     /// Two different files or symlinks have the same path.
     #[error("{:?} is the path of two different files", String::from_utf8_lossy(path))]
     Duplicate {
-        /// The path.
+        /// The path that is used twice.
         path: Bytes,
     },
     /// A directory can't be sharded.

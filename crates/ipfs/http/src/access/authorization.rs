@@ -77,7 +77,7 @@ fn has_owners_secret(text: &[u8]) -> bool {
 /// The prefix of every token.
 const PREFIX: &str = "blockraft_";
 
-/// The start of the secret in an owner's token.
+/// The prefix of the secret part of a token that belongs to an owner.
 const OWNED: &[u8] = b"owned_";
 
 const SECRET_DIGITS: usize = 64;

@@ -40,7 +40,7 @@ pub(super) enum ReplicaFreshness {
 
 impl TokenExistenceCache {
     pub(super) async fn was_created(&self, node: &Node, freshness: ReplicaFreshness) -> Result<bool, ReadError> {
-        // If the replica has a token, no quorum is needed to decide.
+        // A token in the local replica proves that the cluster has had one, so no quorum is needed.
         if self.is_in_replica(node).await? {
             return Ok(true);
         }

@@ -19,7 +19,8 @@ use crate::read_ahead::{PrefetchedEntryAccess, entries_ahead, read_roots};
 pub(super) struct OpenDirectories<A> {
     access: A,
     directories: Vec<OpenDirectory<A>>,
-    /// The entries of the innermost directory, unless it has been suspended.
+    /// The remaining entries of the innermost directory; `None` while that directory is suspended to enter a
+    /// subdirectory.
     listing: Option<BoxStream<'static, Result<Entry, ListError>>>,
     suspended: LinkStack,
 }

@@ -48,7 +48,7 @@ pub(crate) struct RequestSlots {
     served: Arc<HandlerState>,
     purpose: RoutePurpose,
     requests: FairRequestSlots,
-    /// The requests that wait for a slot.
+    /// The requests that are waiting for a request slot, counted per client.
     waiting: FairRequestSlots,
     /// The subset of requests that are uploads or have a large response.
     transfers: FairRequestSlots,
@@ -227,19 +227,20 @@ pub(crate) fn is_local(headers: &HeaderMap) -> bool {
 /// doesn't wait for the client.
 const SMALL_BYTES_MAX: u64 = 64 << 10;
 
-/// The maximum number of requests that wait for a slot. A client that uses its full share of waiters and of slots must
-/// still leave connections free.
+/// The maximum number of requests that wait for a slot. It must be low enough that a client with its full share of
+/// waiting and running requests doesn't use up the listener's connections.
 const WAITING_MAX: usize = 1024;
 
-/// The minimum number of request slots, for embedders whose memory budget is below the setting's minimum.
+/// The number of request slots that even the smallest memory budget allows. It matters only to embedders that choose a
+/// smaller budget than the setting accepts.
 const REQUESTS_MIN: usize = 64;
 
 /// The lower bound for the upload limit, however small a member's share of imports is. With the default memory budget,
 /// it lets a client without an owner run 240 uploads on one member, in a cluster of any size.
 const UPLOADS_MIN: usize = 320;
 
-/// The maximum number of refused uploads that are read at a time. Together with the request slots, they must leave
-/// connections free.
+/// The maximum number of refused uploads whose bodies are read and discarded at a time. This number plus the request
+/// slots must stay below the connection limit.
 const DRAINS_MAX: usize = 128;
 
 #[cfg(test)]

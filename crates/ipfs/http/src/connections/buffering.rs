@@ -190,7 +190,8 @@ const ADVICE: &str = "use HTTP/1.1 (in nginx: proxy_http_version 1.1)";
 
 const RESPONSE_BYTES_MAX: usize = 64 << 20;
 
-/// Responses up to this size never wait for memory, so long downloads can't block other commands.
+/// The maximum size of a response that is buffered without waiting for memory, so that long downloads can't block other
+/// commands.
 const SHORT_BYTES: usize = 64 << 10;
 
 #[cfg(test)]

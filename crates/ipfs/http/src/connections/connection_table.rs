@@ -33,7 +33,7 @@ pub(crate) enum ConnectionKind {
     Overflow,
 }
 
-/// How many connections an address may have.
+/// How many connections one client address may have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PerAddressConnectionLimit {
     /// The address may use only one client's fair share of the connections.
@@ -90,9 +90,9 @@ struct IdleEvictionSignals {
 #[derive(Debug, Default)]
 struct OpenConnections {
     all: usize,
-    /// A client without connections takes no memory.
+    /// The connections by client address. A client without connections has no entry.
     clients: HashMap<IpAddr, ClientConnections>,
-    /// Grows with each connection that becomes idle.
+    /// The counter that numbers idle periods. It is incremented whenever a connection becomes idle.
     idle_sequence: u64,
 }
 

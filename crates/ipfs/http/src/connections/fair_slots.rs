@@ -23,7 +23,7 @@ pub(crate) struct FairRequestSlots {
 
 #[derive(Debug, Default)]
 struct RequestSlotCounts {
-    /// The holders by slot number.
+    /// The requests that hold a slot, by slot number.
     holders: HashMap<u64, RequestSlotClaim>,
     clients: HashMap<ClientShareKey, usize>,
     last_number: u64,
@@ -170,8 +170,8 @@ impl Drop for SlotPermit {
 }
 
 impl SlotUsage {
-    /// Any client may take the first three quarters of the slots. The rest is for clients that hold less than a quarter
-    /// of what is free, so only many clients together can use it up.
+    /// Whether the client may take another slot. Any client may take the first three quarters of the slots. The rest is
+    /// for clients that hold less than a quarter of what is free, so only many clients together can use it up.
     pub(crate) const fn allows_another(self) -> bool {
         !self.is_in_reserve() || 4 * self.own < self.free()
     }
@@ -188,7 +188,7 @@ impl SlotUsage {
 /// Maps an IP address to the address that identifies its client: for IPv6, the /64 prefix.
 pub(crate) fn client_of(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
-        // Providers give a customer all addresses with the same first 64 bits.
+        // Internet providers assign a whole /64 prefix to one customer, so clear the lower 64 bits.
         IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
         address => address,
     }

@@ -9,7 +9,7 @@ use axum::body::{Body, HttpBody};
 use bytes::Bytes;
 use http_body::{Frame, SizeHint};
 
-/// Keeps `value` until the body and all its pieces are dropped.
+/// Wraps `body` so that `value` stays alive until the body and all the chunks that it has yielded are dropped.
 pub(crate) fn hold<T: Send + Sync + 'static>(body: Body, value: T) -> Body {
     Body::new(GuardHoldingBody { body, value: Arc::new(value) })
 }

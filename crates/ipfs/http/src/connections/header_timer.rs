@@ -14,7 +14,7 @@ use crate::connections::timeouts::HEADER_TIMEOUT;
 /// The deadline for a request's headers. A connection counts as idle until the headers are complete, so the number of
 /// the idle period identifies the request.
 pub(crate) struct HeaderTimer {
-    /// The idle period to which the deadline applies.
+    /// The sequence number of the connection's idle period for which `deadline` was set.
     period: Option<u64>,
     deadline: Pin<Box<Sleep>>,
 }

@@ -94,7 +94,7 @@ where
     }
 }
 
-/// Waits until the first request is late, or the connection has been idle for `idle_timeout` after it.
+/// Resolves if no first request arrives within `HEADER_TIMEOUT`, or if the connection is later idle for `idle_timeout`.
 async fn unused(load: &mut watch::Receiver<ConnectionLoad>, idle_timeout: Duration) {
     let has_begun = timeout(HEADER_TIMEOUT, load.wait_for(|load| load.has_begun)).await.is_ok();
     if has_begun {

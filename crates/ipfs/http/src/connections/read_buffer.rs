@@ -14,7 +14,8 @@ pub(crate) struct ReadBudgetStream<S> {
     stream: S,
     short_bytes: usize,
     budget: MemoryBudget,
-    /// Kept until the connection closes, as hyper keeps its buffer.
+    /// The memory reserved for the large read buffer. It is kept until the connection closes, because hyper keeps its
+    /// buffer that long.
     reservation: Option<MemoryReservation>,
 }
 

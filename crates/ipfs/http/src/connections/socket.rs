@@ -50,7 +50,7 @@ impl ClientSocket {
         let is_wanted = !self.writes.is_upload.load(Ordering::Relaxed);
         if self.limits_unsent_bytes != is_wanted {
             self.limits_unsent_bytes = is_wanted;
-            // Zero restores the system's default.
+            // Set `TCP_NOTSENT_LOWAT`; zero restores the system's default limit on unsent bytes.
             #[cfg(target_os = "linux")]
             let _unchanged = SockRef::from(&self.stream).set_tcp_notsent_lowat(if is_wanted { 256 << 10 } else { 0 });
         }

@@ -15,16 +15,16 @@ pub(crate) struct RemoteEndpoint {
     pub(crate) address: IpAddr,
     pub(crate) scope: AddressScope,
     pub(crate) proxies: Arc<[TrustedProxy]>,
-    /// Whether the connection is beyond the connection limit.
+    /// Whether the connection was accepted although the listener already had its maximum number of connections.
     pub(crate) is_overflow: bool,
-    /// Set by the first request that isn't a health check.
+    /// Whether the connection has carried a request other than a health check.
     pub(crate) has_user_request: Arc<AtomicBool>,
 }
 
 /// Where a request comes from.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RequestSource {
-    /// The forwarded address, or else the peer's.
+    /// The client's address: the one that a trusted proxy forwarded, or else that of the connection's other end.
     pub(crate) address: IpAddr,
     /// Whether the client may be on another machine.
     pub(crate) is_remote: bool,

@@ -18,7 +18,7 @@ pub(crate) const LOCAL_READ_BYTES: usize = 64 << 10;
 /// The maximum number of bytes that an HTTP/2 stream buffers: its receive window, or its unsent pieces.
 pub(crate) const STREAM_BUFFER_BYTES: usize = 256 << 10;
 
-/// About the memory for the TLS records and HTTP/2 frames of a busy connection.
+/// The approximate memory, in bytes, for the TLS records and HTTP/2 frames of a busy connection.
 const TLS_BUFFER_BYTES: usize = 128 << 10;
 
 /// The maximum memory that a blocked request holds besides blocks. An HTTP/1.1 connection queues about as much as a

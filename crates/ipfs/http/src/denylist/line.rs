@@ -13,7 +13,7 @@ pub(super) struct RuleLine<'a> {
     pub(super) is_ignored: bool,
     /// The value of the hint `gateway_status`.
     pub(super) status: Option<&'a str>,
-    /// The text after the first word, if that text may be the rest of a name with spaces.
+    /// The text after the line's first word, if that text may be the rest of a path that contains spaces.
     tail: &'a str,
 }
 
@@ -146,5 +146,5 @@ pub(super) fn status_hint(text: &str) -> Option<&str> {
 
 const STATUS_KEY: &str = "gateway_status";
 
-/// The text after a rule's first word is limited, because each word adds another path to deny.
+/// The maximum length of the text after a rule's first word. It is limited because each word adds another path to deny.
 const TAIL_BYTES_MAX: usize = 1_024;

@@ -10,7 +10,7 @@ pub(super) enum RuleSubject {
     Block(Vec<u8>, Codec),
     /// The multihash of an IPNS key.
     Key(Vec<u8>),
-    /// In lower case, without a final dot.
+    /// A domain name, in lower case and without a final dot.
     Domain(String),
 }
 
@@ -35,7 +35,8 @@ impl RuleSubject {
         }
     }
 
-    /// The hash under which a plain rule for this path is stored.
+    /// The key in the rule tables for `path` below this block, key or domain. Rules that the list gives as hashes don't
+    /// use it.
     pub(super) fn hash(&self, path: &[u8]) -> Multihash {
         let (kind, bytes) = match self {
             Self::Block(multihash, _) => (0, multihash.as_slice()),

@@ -83,7 +83,7 @@ pub(crate) async fn car(
         gateway_request.path.names.last().map(|name| format!("_{}", String::from_utf8_lossy(name))).unwrap_or_default();
     headers.attach(gateway_request, &format!("{}{last}.car", gateway_request.path.root));
     let entity = match scope {
-        // The path ends inside of a block: the block alone proves the value.
+        // The path ends at a value inside a block, so that block is all that the client needs to verify the value.
         _ if traversal.rest == PathRemainder::Inside => Some(EntityReader::Block),
         // A whole file is sent like a whole DAG, because all blocks below a file's root belong to the file.
         DagScope::Entity(bytes) => {
@@ -105,8 +105,8 @@ pub(crate) async fn car(
         Some(entity) => blocks(access.clone(), end.clone(), entity).map_err(CarStreamError::from).boxed(),
         None => all(access.clone(), vec![end.clone()], repeats),
     };
-    // The length check read no bytes, and the status can report a failing bucket only before the first byte is sent. So
-    // read the first block now.
+    // Read the first block now: the existence check above read no bytes, and the HTTP status can report a failing
+    // bucket only before the first byte is sent.
     let mut below = below.fuse();
     let first = below.next().await;
     if let Some(refusal) = first.as_ref().and_then(|first| GatewayError::of_bucket(first.as_ref().err()?.access()?)) {
@@ -175,6 +175,6 @@ fn file(
 /// The maximum number of blocks visited in a DAG, including repeats: a terabyte with the usual chunk size.
 const BLOCKS_MAX: usize = 4 << 20;
 
-/// The maximum number of links followed if repeated blocks are sent. Identity CIDs take time too, but don't count as
-/// blocks.
+/// The maximum number of links followed for a CAR file that includes duplicate blocks. The block limit isn't enough:
+/// links to identity CIDs take time too, but don't count as blocks.
 const LINKS_MAX: u64 = 4 * BLOCKS_MAX as u64;

@@ -31,7 +31,7 @@ pub(crate) fn unmet(request: &HeaderMap, response: &ResponseHeaders) -> Option<S
 /// Whether a range may be sent: the request has no `If-Range`, or its value matches this response.
 pub(crate) fn allows_range(request: &HeaderMap, response: &ResponseHeaders) -> bool {
     let etag = response.get(&header::ETAG).unwrap_or_default();
-    // `IfRange` would accept any later date, but RFC 9110 demands an equal one.
+    // Compare dates separately: the type `IfRange` would accept any later date, but RFC 9110 demands an equal one.
     !request.contains_key(header::IF_RANGE)
         || holds(request, etag, |wanted: &IfRange, etag| !wanted.is_modified(Some(etag), None))
         || date(request, header::IF_RANGE).is_some_and(|date| Some(date) == modified(response))
@@ -42,7 +42,7 @@ pub(crate) fn is_known(request: &HeaderMap, etag: &str) -> bool {
     holds(request, etag, |known: &IfNoneMatch, etag| !known.precondition_passes(etag))
 }
 
-/// Whether the comparison with `etag` holds for one of the entity tags in a header of the request.
+/// Whether `compare` returns true for `etag` and any of the entity tags in the request's header `H`.
 fn holds<H: Header>(request: &HeaderMap, etag: &str, compare: impl Fn(&H, &ETag) -> bool) -> bool {
     let lists = request.get_all(H::name()).iter().filter_map(|value| value.to_str().ok());
     // Skip tags that contain white space: they are invalid, and make the header parser panic in a debug build.

@@ -38,7 +38,7 @@ pub(crate) enum EntityError {
     Directory(#[from] ReadDirectoryError),
 }
 
-/// Chooses the reader for `bytes` of `root`.
+/// Chooses the reader for the entity at `root`. If that is a file, only the byte range `bytes` is read.
 pub(crate) async fn entity(
     access: &impl BlockAccess,
     root: &Cid,
@@ -104,13 +104,13 @@ pub(crate) fn blocks<A: BlockAccess + 'static>(
 
 struct EntityBlocks<A> {
     access: A,
-    /// The root of a single-block entity, until it is sent.
+    /// The root CID of an entity that consists of one block; `None` once that block has been sent.
     root: Option<Cid>,
     entity: EntityReader,
-    /// The blocks that the last batch read returned.
+    /// The blocks that were read ahead by the last batch read, by multihash.
     ahead: HashMap<Multihash, Block>,
     memory: MemoryReservation,
-    /// How many more reads fetch only one block, because the client was slow.
+    /// The number of upcoming reads that fetch a single block instead of a batch, because the client has been slow.
     slow_reads: usize,
     /// An error to report after the block that caused it has been returned.
     failure: Option<EntityError>,

@@ -66,7 +66,7 @@ pub(crate) async fn fallback(
 }
 
 impl<'a, A: BlockAccess + Clone> SiteFiles<'a, A> {
-    /// The site at `root`, outside of a gateway.
+    /// Opens the site at `root` for use outside a gateway request.
     pub(crate) const fn new(blocks: &'a A, root: Cid) -> Self {
         Self { blocks, gateway: None, root }
     }

@@ -28,7 +28,7 @@ pub(crate) struct CarFormat {
     pub(crate) repeats: CarDuplicatePolicy,
 }
 
-/// The blocks below the end of the path.
+/// Which blocks a CAR file includes from the DAG at the end of the path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum DagScope {
     /// The block at the end of the path alone.
@@ -218,7 +218,8 @@ impl ValueFormat {
     }
 }
 
-/// The formats for blocks that hold a value. The first codec is the format's own.
+/// The response formats for blocks that hold an IPLD value. In each `codecs` list, the format's native codec comes
+/// first.
 const VALUE_FORMATS: [ValueFormat; 4] = [
     ValueFormat { name: "dag-json", media_type: "application/vnd.ipld.dag-json", codecs: &[Codec::DAG_JSON] },
     ValueFormat { name: "dag-cbor", media_type: "application/vnd.ipld.dag-cbor", codecs: &[Codec::DAG_CBOR] },

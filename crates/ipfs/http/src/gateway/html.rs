@@ -41,7 +41,8 @@ pub(crate) fn directory(gateway_request: &GatewayRequest) -> String {
     names.fold("/".to_owned(), |path, name| format!("{path}{}/", utf8_percent_encode(name, OUTSIDE_PATHS)))
 }
 
-/// The prefix of `/ipfs/CID` in links to other content; `None` at a host that serves one site alone.
+/// The text to put before `/ipfs/CID` in links to other content: empty on a path gateway, and `//DOMAIN` on a
+/// subdomain. `None` at a host that serves only one site.
 pub(crate) fn gateway(gateway_request: &GatewayRequest) -> Option<String> {
     let root =
         gateway_request.raw_path.strip_prefix("/ipfs/").and_then(|below| below.split('/').next()?.parse::<Cid>().ok());

@@ -48,7 +48,7 @@ pub(crate) async fn listing(
 fn row(Entry { name, cid, total_size }: &Entry, dir: &str, gateway: Option<&str>) -> String {
     let address = encode(name);
     let text = visible(&String::from_utf8_lossy(name));
-    // Kubo encodes the name twice here, and the conformance tests of gateways demand it.
+    // Percent-encode the name a second time, as Kubo does; the gateway conformance tests require it.
     let file_name = encode(address.as_bytes());
     let cid = gateway.map_or_else(
         || cid.to_string(),

@@ -22,7 +22,7 @@ pub(crate) struct RequestOrigin {
 }
 
 impl RequestOrigin {
-    /// `None` for a request without a valid host.
+    /// Determines the origin of a request; `None` if the request has no valid host.
     pub(crate) fn of(request: &Parts, served: &HandlerState) -> Option<Self> {
         // Take a header's first value, since each proxy in a chain appends its own.
         let first = |name| Some(request.headers.get(name)?.to_str().ok()?.split(',').next()?.trim());

@@ -20,7 +20,8 @@ pub(crate) struct PathTraversal {
     /// The root CID, followed by the block that each path segment leads to or into. The last one is the end of the
     /// path.
     pub(crate) roots: Vec<Cid>,
-    /// The blocks before the end, in order. Empty unless the proof is [`PathProofMode::Kept`].
+    /// The blocks along the path, in order, without the last one. Empty unless the proof mode is
+    /// [`PathProofMode::Kept`].
     pub(crate) blocks: Vec<(Cid, Block)>,
     /// The block at the end of the path.
     pub(crate) end: Cid,
@@ -41,7 +42,7 @@ pub(crate) enum PathProofMode {
     Dropped,
 }
 
-/// The part of a path that leads into the last block.
+/// Whether a path ends at its last block, or continues to a value inside that block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PathRemainder {
     /// The path ends at the block.
@@ -286,5 +287,6 @@ const TRAVERSAL_BYTES_MAX: usize = 32 << 20;
 /// The maximum number of blocks along a path.
 const TRAVERSAL_BLOCKS_MAX: usize = 256;
 
-/// The maximum number of segments in a path through values. The response headers list one root for each.
+/// The maximum number of segments in a path that leads through values inside blocks. The response headers list one CID
+/// for each segment.
 const ROOTS_MAX: usize = 1024;

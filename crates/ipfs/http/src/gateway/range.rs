@@ -33,7 +33,7 @@ pub(crate) fn announce(request: &HeaderMap, response: &mut ResponseHeaders, byte
     (status, range)
 }
 
-/// Slices the announced range out of content that is in memory.
+/// Slices `range`, as returned by `announce`, out of content that is in memory.
 pub(crate) fn part(bytes: &Bytes, range: Range<u64>) -> Bytes {
     bytes.get(range.start as usize..range.end as usize).map_or_else(Bytes::new, |part| bytes.slice_ref(part))
 }

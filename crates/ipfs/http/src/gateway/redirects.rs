@@ -95,7 +95,8 @@ impl<'a> RedirectRules<'a> {
 }
 
 impl<'a> RedirectRule<'a> {
-    /// As [`parse`](Self::parse), with advice about the likely cause instead of the rule's form.
+    /// As [`parse`](Self::parse), but if the line has a NUL, a carriage return or a trailing comment, the error names
+    /// that likely cause instead of describing the rule syntax.
     fn read(line: usize, text: &'a str) -> Result<Self, &'static str> {
         Self::parse(line, text).map_err(|advice| match text {
             _ if text.contains('\0') => ENCODING,

@@ -64,7 +64,8 @@ impl GatewayRequest {
         let ContentPath { root, names } = value;
         let rest = raw_path.strip_prefix(start).unwrap_or_default();
         let start = PathRoot::Name { raw_path: start.to_owned(), depth: names.len() };
-        // The segments of the name's value are prepended afterwards, so that `..` can't escape from them.
+        // Parse the request's own path first, and only then prepend the segments that the IPNS name resolved to, so
+        // that `..` can't climb above them.
         let mut gateway_request = Self::new(request, start, &format!("/ipfs/{root}{rest}"), raw_path)?;
         gateway_request.path.names.splice(0..0, names.iter().cloned());
         Ok(gateway_request)
@@ -78,7 +79,7 @@ impl GatewayRequest {
         Ok(gateway_request)
     }
 
-    /// `whole` is the percent-encoded path under `/ipfs/`.
+    /// Builds a gateway request. `whole` is the complete percent-encoded content path, starting with `/ipfs/`.
     fn new(request: Parts, start: PathRoot, whole: &str, raw_path: String) -> Result<Self, GatewayError> {
         let Parts { method, uri, headers, .. } = request;
         let below = whole.strip_prefix("/ipfs/").unwrap_or_default();

@@ -50,7 +50,8 @@ pub(crate) fn check_denylist(served: &HandlerState, name: &str, path: &str) -> R
     served.denylist.current().of_name(name, &names).map_or(Ok(()), |denial| Err(GatewayError::denied(&denial)))
 }
 
-/// The request's host, if only a DNSLink record can resolve it. `None` for the gateway's own paths.
+/// The request's host, if it is a domain name that could have a DNSLink record. `None` for requests to the gateway's
+/// own paths.
 pub(crate) fn linked_domain<'a>(origin: &'a RequestOrigin, request: &Parts) -> Option<&'a str> {
     let Parts { uri, headers, .. } = request;
     // Require the domain to match `Host`. Caches store responses by `Host`, so no other header may select a different

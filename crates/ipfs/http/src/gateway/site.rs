@@ -40,7 +40,8 @@ pub(crate) fn ignore_dates(request: &mut HeaderMap) {
     request.remove(header::IF_MODIFIED_SINCE);
 }
 
-/// Makes caches revalidate a response after this age. Without a limit, they would keep redirects and errors too.
+/// Sets `Cache-Control` so that caches revalidate the response after `age`. Without a maximum age, they would also keep
+/// redirects and errors.
 pub(crate) fn limit_age(response: &mut HeaderMap, age: Duration) {
     response.remove(header::LAST_MODIFIED);
     let control = match age.as_secs() {

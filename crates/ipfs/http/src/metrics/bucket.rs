@@ -7,7 +7,7 @@ use crate::metrics::text::{MetricKind, MetricsPage};
 use crate::overview::bucket::PHASES;
 
 impl MetricsPage {
-    /// Writes nothing for a cluster without a bucket.
+    /// Writes the bucket's metrics, or nothing if the cluster has no bucket.
     pub(super) fn bucket(&mut self, status: &BucketStatus, node: NodeId) {
         const PHASE: &str = "blockraft_bucket_phase";
         if status.phase == BucketPhase::None {

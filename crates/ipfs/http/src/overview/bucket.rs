@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 use crate::caller::Caller;
 use crate::token::TokenScope;
 
-/// `None` without a bucket. Only administrators get the address, and the texts of failures, which may name it.
+/// Describes the bucket as JSON; `None` if the cluster has none. Only administrators get the bucket's address, and the
+/// error messages, which may contain that address.
 pub(crate) fn describe(status: &BucketStatus, caller: &Caller) -> Option<Value> {
     let (_, phase) = PHASES.into_iter().find(|(phase, _)| *phase == status.phase)?;
     let traffic = &status.traffic;

@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 use crate::caller::Caller;
 use crate::token::TokenScope;
 
-/// `None` without a swarm. Only administrators get the texts of problems, which may name files and private peers.
+/// Describes the swarm as JSON; `None` if the node has none. Only administrators get the texts of problems, which may
+/// name files and private peers.
 pub(crate) fn describe(node: &Node, caller: &Caller) -> Option<Value> {
     let status = node.swarm()?.status();
     let fetches = node.fetch_counts();

@@ -39,7 +39,7 @@ pub(crate) fn next(now: u64) -> u64 {
     LAST.try_update(Ordering::Relaxed, Ordering::Relaxed, |last| Some(after(last))).map_or(now, after)
 }
 
-/// How many milliseconds the time of a pin request may be ahead of the clock.
+/// The maximum number of milliseconds by which the creation time given to a pin request may be ahead of the clock.
 const LEAD_MAX: u64 = 10_000;
 
 #[cfg(test)]

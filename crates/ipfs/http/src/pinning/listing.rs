@@ -46,7 +46,8 @@ struct NewestPins<'a> {
 pub(crate) async fn list(node: &Node, pins: &PinSet, filter: &PinListFilter) -> Result<PinListPage, PinningError> {
     let mut newest = NewestPins { node, filter, count: 0, entries: BTreeMap::new(), kept: 0 };
     if let Some(roots) = &filter.roots {
-        // An older pin matches both CID versions of its root, so avoid listing it twice.
+        // An older pin matches both CID versions of its root. Remember the ids of the pins found, so that none is
+        // listed twice if the filter has both versions.
         let mut met = BTreeSet::new();
         for root in roots {
             for pin in pins.of(root).await? {
@@ -72,7 +73,8 @@ pub(crate) async fn list(node: &Node, pins: &PinSet, filter: &PinListFilter) -> 
 }
 
 impl NewestPins<'_> {
-    /// Collects the complete pins, or the unfinished pins: those that may have one of these statuses.
+    /// Collects the pins that may have one of `statuses`. One call searches either the complete pins (if `statuses` is
+    /// only `pinned`) or the incomplete ones.
     async fn search(&mut self, pins: &PinSet, statuses: &[&str]) -> Result<(), PinningError> {
         let filter = self.filter;
         let earlier = self.count;

@@ -119,7 +119,7 @@ fn word(extent: PinExtent) -> &'static str {
 
 const PAGE: usize = 50;
 
-/// The maximum number of pins that one request reads in search of a part of a CID.
+/// The maximum number of pins that one request scans when it filters by a substring of the CID.
 const SCANNED_MAX: usize = 1_000;
 
 const PARAMETERS: &str = "the parameters are search=TEXT, cid_part=TEXT, stuck=true and after=NEXT";

@@ -32,15 +32,16 @@ pub(crate) enum PinningStatus {
     },
     /// A member is fetching the missing blocks and performing the pinning steps, or is about to.
     Fetching {
-        /// Whether the fetch or its first step is still to come.
+        /// Whether the fetch, or the first pinning step, has yet to start. If so, the API reports `queued` instead of
+        /// `pinning`.
         is_queued: bool,
         missing: Vec<String>,
-        /// A missing block and the peers that were asked, as far as known.
+        /// A text that names a missing block and the peers that were asked for it, if known.
         awaited: Option<String>,
     },
     /// The fetch has ended without all blocks.
     FetchFailed {
-        /// The reason, and the peers that were asked.
+        /// Why the fetch failed, and which peers were asked.
         reason: String,
         /// The CIDs of missing blocks; empty if the blocks have arrived since the fetch ended.
         missing: Vec<String>,
@@ -62,8 +63,8 @@ impl PinningStatus {
             let missing: Vec<String> = lost.iter().map(|dag_node| cid_of(dag_node).to_string()).collect();
             return Ok(if missing.is_empty() { Self::Pinned } else { Self::Lost { missing } });
         }
-        // Read the fetch first: its record is deleted when the pin completes, and an older state of the pin would then
-        // look failed.
+        // Read the fetch record before the pin's state. The record is deleted when the pin completes, so in the
+        // opposite order a pin that completes in between would appear to have failed.
         let fetch = node.pin_set().fetch_state(id, Consistency::Local).await?;
         let (is_queued, lacking) = match node.pin_set().state(id).await? {
             PinState::Queued => (true, Vec::new()),

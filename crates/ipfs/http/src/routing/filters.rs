@@ -11,7 +11,7 @@ pub(crate) fn passes(query: &str, parts: &[&str], protocol: &str) -> bool {
 }
 
 fn takes(filter: &str, known: &[&str]) -> bool {
-    // The specification compares names without case. An empty filter is no filter.
+    // The specification compares names case-insensitively, and an empty filter matches everything.
     let filter = filter.to_ascii_lowercase();
     let (unwanted, wanted): (Vec<&str>, Vec<&str>) =
         filter.split(',').map(str::trim).filter(|name| !name.is_empty()).partition(|name| name.starts_with('!'));

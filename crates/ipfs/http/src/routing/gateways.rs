@@ -85,7 +85,7 @@ pub(crate) async fn announce(served: &HandlerState) -> Infallible {
     let mut memberships = node.memberships();
     let mut roles = node.roles();
     loop {
-        // Both waits fail only on a node that has stopped.
+        // Ignore the results: both waits fail only if the node has stopped.
         let _stopped = memberships.wait_for(|in_force| in_force.membership.members().count() > 1).await.is_err();
         let _stopped = roles.wait_for(|role| role.leader.is_some()).await.is_err();
         // A local read is enough: if it is stale, the change is refused, or a later check finds the difference.

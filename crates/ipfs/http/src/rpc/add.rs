@@ -133,7 +133,8 @@ impl AddOperation {
         Ok(())
     }
 
-    /// Returns the entries in the order of the response, and the roots.
+    /// Reads the upload and stores its blocks. Returns the added entries, in the order of the response, and the root
+    /// CIDs.
     async fn read(
         &self,
         sink: &BlockSink,

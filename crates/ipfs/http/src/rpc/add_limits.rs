@@ -39,8 +39,8 @@ pub(crate) fn clean_path(path: &[u8]) -> Result<Bytes, RpcError> {
     Ok(names.join(&b'/').into())
 }
 
-/// Limits the number of directories, including those without a part. Each takes far more memory than its name, and a
-/// line of the response.
+/// Fails if an upload has too many directories, counting those that only appear in paths and have no multipart part of
+/// their own. Each directory takes far more memory than its name, and adds a line to the response.
 pub(crate) fn check_directories(tree: &TreeBuilder<'_>) -> Result<(), RpcError> {
     if tree.directory_count() > DIRECTORIES_MAX {
         return Err(RpcError::bad_request(format!("more than {DIRECTORIES_MAX} directories in one upload")));

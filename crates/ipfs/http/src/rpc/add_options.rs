@@ -50,7 +50,7 @@ fn recipe(query: &RpcQuery, defaults: &AddDefaults, block_bytes_max: usize) -> R
     };
     let is_trickle = query.flag("trickle", recipe.layout == DagLayout::Trickle)?;
     recipe.layout = if is_trickle { DagLayout::Trickle } else { DagLayout::Balanced };
-    // In Kubo, `default` and 0 mean the built-in values, and not the configured ones.
+    // As in Kubo, the option values `default` and 0 select the built-in defaults, not the node's configured ones.
     let built_in = AddDefaults::default().recipe;
     match query.text("chunker").unwrap_or_default() {
         "default" => {

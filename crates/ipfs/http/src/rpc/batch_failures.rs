@@ -12,7 +12,8 @@ impl BatchFailures {
         Self { arguments, failures: Vec::new() }
     }
 
-    /// Returns `None` for a failed argument, and an error if the command must stop.
+    /// Records the result for one argument of the command. Returns `None` if that argument failed, and an error if the
+    /// whole command must stop.
     pub(crate) fn note<T>(&mut self, argument: &str, result: Result<T, RpcError>) -> Result<Option<T>, RpcError> {
         match result {
             Ok(value) => return Ok(Some(value)),
@@ -32,7 +33,7 @@ impl BatchFailures {
         self.report(&summary)
     }
 
-    /// The last failure decides the status code.
+    /// Returns one error that lists all recorded failures, if there are any. The last failure decides the status code.
     fn report(&mut self, summary: &str) -> Result<(), RpcError> {
         let Some(last) = self.failures.pop() else { return Ok(()) };
         let earlier: String = self.failures.iter().flat_map(|failure| ["; failed: ", failure.message()]).collect();

@@ -98,7 +98,7 @@ impl BlockCidOptions {
             )));
         }
         let named = codec(query, "cid-codec", Codec::RAW)?;
-        // `format` is the older option, and has its own names for codecs.
+        // The option `format` is the predecessor of `cid-codec`, and uses different names for the codecs.
         let (codec, is_v0) = match query.text("format").filter(|format| !format.is_empty()) {
             Some("v0") => (Codec::DAG_PB, true),
             Some("protobuf") => (Codec::DAG_PB, false),

@@ -117,9 +117,10 @@ impl CarImportOptions {
 pub(crate) async fn export(call: RpcCall) -> Result<Response, RpcError> {
     let access = call.access();
     let root = readable_at(&access, call.query.argument()?).await?;
-    // An absent root is reported before the first byte of the file.
+    // Check that the root exists now, so that its absence is reported before the first byte of the CAR file.
     size_of(&access.node, &root).await?;
-    // A failing bucket is also reported before the first byte, since a broken connection can't give a cause.
+    // Detect a failing bucket before the first byte is sent: a later failure can only break the connection, without
+    // giving a cause.
     if let Some(&name) = root.multihash().filter(|_| access.node.bucket_status().phase != BucketPhase::None) {
         access.node.get(name, access.consistency).await?;
     }

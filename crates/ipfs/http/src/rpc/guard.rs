@@ -35,7 +35,8 @@ pub(crate) fn refusal(request: &Parts, caller: &Caller, command: &str, scope: To
         let refusal = format!("403 - Forbidden: {command} isn't allowed with an owner's token\n");
         return Some((StatusCode::FORBIDDEN, refusal).into_response());
     }
-    // An owner's GC deletes only its own uploads, which it could also give up by pinning and unpinning them.
+    // For an owner, the scope `pin` is enough for `repo/gc`: it deletes only the owner's own uploads, which the owner
+    // could also release by pinning and unpinning them.
     let scope = if caller.owner().is_some() && command == "repo/gc" { TokenScope::Pin } else { scope };
     if !caller.may(scope) {
         let refusal = format!("403 - Forbidden: {command} needs a token with the scope {scope}\n");

@@ -17,7 +17,7 @@ use crate::rpc::call::bytes_of;
 use crate::rpc::error::RpcError;
 use crate::rpc::repeat_limit::RepeatedCidLimit;
 
-/// A walk as a sequence of links. Its state moves to temporary files as it grows.
+/// A depth-first walk of DAGs that yields one link at a time. Its state spills to temporary files as it grows.
 pub(crate) struct LinkWalk {
     node: Node,
     filter: ContentReadFilter,
@@ -32,7 +32,7 @@ pub(crate) struct LinkWalk {
 }
 
 enum VisitedBlocks {
-    /// The least depth at which each block was met.
+    /// The smallest depth at which each visited block has been reached.
     Depths(CidMap),
     /// Visited blocks aren't skipped. Repeated visits are only counted against a limit.
     Counted(RepeatedCidLimit),
@@ -128,7 +128,8 @@ pub(crate) fn key_of(cid: &Cid) -> Cid {
     Cid::v1(dag_node.codec, dag_node.multihash)
 }
 
-/// Pushes the links of `cid`, each with `number`, so that the first is on top.
+/// Pushes the links of `cid` onto the stack `pending`, with the first link on top. Each link is tagged with `number`,
+/// such as its depth.
 pub(crate) async fn push_links(
     node: &Node,
     pending: &mut LinkStack,

@@ -120,7 +120,7 @@ impl DirectoryLister {
     async fn link(&self, entry: Entry) -> Result<Value, RpcError> {
         let (content, metadata) = self.content(&entry).await?.unzip();
         let Metadata { mode, modified, .. } = metadata.unwrap_or_default();
-        // The type numbers of UnixFS.
+        // The numbers in `kind` are the type codes of UnixFS.
         let (kind, go_kind, size, target) = match content {
             None => (0, GoFileMode::FILE, 0, Bytes::new()),
             Some(Content::Directory) => (1, GoFileMode::DIRECTORY, 0, Bytes::new()),
@@ -176,7 +176,7 @@ async fn sorted(mut entries: EntryStream, mut memory: MemoryReservation) -> Resu
     Ok(first.chain(entries).boxed())
 }
 
-/// RFC 3339 has no text for years beyond 9999.
+/// Formats a time as RFC 3339; `None` for years beyond 9999, which that format can't express.
 fn time_text(UnixFsTime { seconds, nanoseconds }: UnixFsTime) -> Option<String> {
     date::rfc3339(i128::from(seconds) * 1_000_000_000 + i128::from(nanoseconds))
 }

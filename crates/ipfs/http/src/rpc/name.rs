@@ -73,7 +73,7 @@ pub(crate) async fn publish(call: RpcCall) -> Result<Response, RpcError> {
     Ok(json(&json!({ "Name": name_text.text(key)?, "Value": format!("/ipfs/{}", cid_text.text(&cid)) })))
 }
 
-/// The key with this name or id, and its name.
+/// Finds the key whose name or id is `wanted`. Returns the key and its name.
 fn find<'a>(keys: &'a [SwarmKey], wanted: &str) -> Result<(&'a SwarmKey, &'a str), RpcError> {
     let named = keys.iter().find(|key| key.name.as_deref() == Some(wanted));
     let Some(key) = named.or_else(|| keys.iter().find(|key| key.id == wanted || key.peer_id == wanted)) else {

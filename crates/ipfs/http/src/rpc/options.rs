@@ -25,10 +25,12 @@ pub(crate) struct OptionRule {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum OptionSupportLevel {
     Honoured,
-    /// Refused, except for the harmless values, which are separated by `|`; `None` allows false and 0.
+    /// The option is refused unless it has one of these harmless values, separated by `|`. With `None`, the harmless
+    /// values are false and 0.
     Refused(Option<&'static str>),
     Inert,
-    /// Accepted because clients send it by default, and reported like an unknown option.
+    /// The option has no effect, but is accepted because clients send it by default. It is reported like an unknown
+    /// option.
     Ignored,
 }
 
@@ -60,7 +62,8 @@ impl CommandSignature {
         Ok(options.into_iter().chain(sent.bytes("arg").map(|argument| ("arg", argument))).collect())
     }
 
-    /// The first unknown and ignored options of a request, as the value of a header.
+    /// Lists the request's unknown and ignored options, at most `IGNORED_MAX` of them, as the value of a response
+    /// header.
     pub(crate) fn ignored(&self, sent: &RpcQuery) -> Option<String> {
         // Report `offline` and `local` as ignored only for `/ipns/` paths, the only reads that use the network.
         let has_name = sent.arguments().any(|path| path.starts_with("/ipns/"));

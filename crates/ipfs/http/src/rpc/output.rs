@@ -52,7 +52,7 @@ impl RpcOutput {
     /// chunks, where the memory budget can reclaim its blocks, and never in the middle of a read.
     pub(crate) async fn bytes(&self, piece: impl Into<Bytes>) {
         let piece = piece.into();
-        // If the receiver is gone, the command is dropped as well.
+        // Ignore a failed send: if the receiver is gone, the command that is writing gets dropped as well.
         if !piece.is_empty() && self.pieces.send(piece).await.is_ok() {
             let _gone = self.pieces.reserve_many(PIECES_MAX).await;
         }
@@ -177,7 +177,7 @@ impl RunningCommand {
             }
             match self.pieces.poll_recv(context) {
                 Poll::Ready(Some(piece)) => Poll::Ready(Some(Ok(piece))),
-                // The command still has work to finish after its last piece.
+                // The command has sent its last piece but is still running, so don't end the body yet.
                 Poll::Ready(None) if self.command.is_some() => Poll::Pending,
                 Poll::Ready(None) => Poll::Ready(self.failure.take().map(Err)),
                 Poll::Pending => Poll::Pending,

@@ -400,7 +400,7 @@ impl PinLister {
             }
         }
         let mut walk = LinkWalk::new(self.node.clone(), RepeatedLinkPolicy::Skipped, u64::MAX);
-        // Moving the roots from one stack to another puts the first root on top.
+        // Move the roots onto the walk's stack. This reverses their order, so the first root is walked first.
         while let Some((root, ..)) = roots.pop()? {
             walk.begin(&root)?;
             consume_budget().await;

@@ -23,7 +23,7 @@ use crate::rpc::upload_factory::UploadFactory;
 pub(crate) struct PinAdder {
     set: PinSet,
     upload_factory: UploadFactory,
-    /// `None` if the call fetches nothing.
+    /// The request for fetching missing blocks; `None` if this call doesn't fetch.
     request: Option<FetchRequest>,
     deadline: RequestDeadline,
 }

@@ -11,7 +11,7 @@ use crate::rpc::error::RpcError;
 use crate::rpc::link_walk::{LinkWalk, RepeatedLinkPolicy};
 use crate::rpc::pins_by_cid::{PinsByCid, whole_dags};
 
-/// The options for a pin by Kubo's rules.
+/// Builds the options for a pin with Kubo's semantics. Fails if the name is too long or reserved.
 pub(crate) fn options(extent: PinExtent, name: Option<&str>) -> Result<PinOptions, RpcError> {
     let name = name.unwrap_or_default();
     if name.len() > LABEL_BYTES_MAX {
@@ -83,5 +83,6 @@ pub(crate) async fn root_above(
     Ok(None)
 }
 
-/// The maximum number of a block's covering pins that are checked before falling back to a walk.
+/// The maximum number of pins that are read from the catalog's list of the pins that cover a block. If they don't
+/// settle the search, the pinned DAGs are walked instead.
 const HOLDERS_MAX: usize = 100;

@@ -13,9 +13,10 @@ use crate::rpc::error::RpcError;
 pub(crate) struct PinsByCid {
     pins: PinSet,
     after: Option<Multihash>,
-    /// The position in the owner's pin index.
+    /// The position in the owner's pin index at which the next page starts.
     cursor: Option<PinListPosition>,
-    /// The listed roots that have pins on other pages of that index. Beyond [`ROOTS_MAX`], a root is listed again.
+    /// The roots already listed that also have pins on other pages of the owner's pin index, so that they can be
+    /// skipped there. Once [`ROOTS_MAX`] are remembered, further roots may be listed twice.
     listed: BTreeSet<DagNodeId>,
     is_over: bool,
 }
@@ -72,7 +73,7 @@ pub(crate) fn whole_dags(page: PinsByCidPage) -> Vec<Cid> {
     page.into_iter().filter(|(_, pins)| pins.iter().any(PinInfo::keeps_dag)).map(|(cid, _)| cid).collect()
 }
 
-/// The maximum number of roots that a listing remembers.
+/// The maximum number of roots that a listing remembers to avoid listing them twice.
 const ROOTS_MAX: usize = 1 << 18;
 
 #[cfg(test)]

@@ -118,6 +118,6 @@ pub(crate) fn truth(text: &str) -> Option<bool> {
 
 const OUTSIDE_PATHS: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/');
 
-/// The maximum number of arguments in an upload. A CID has at least 46 characters, so the byte limit is usually reached
-/// first.
+/// The maximum number of arguments in a request body. A CID has at least 46 characters, so the limit on the arguments'
+/// total size is usually reached first.
 const LINES_MAX: usize = 1 << 15;

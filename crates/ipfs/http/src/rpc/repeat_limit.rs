@@ -5,7 +5,7 @@ use std::io;
 use blockraft_blocks::Cid;
 use blockraft_files::internal::{CidMap, MemoryBudget};
 
-/// Allows any number of different CIDs, and repeats in proportion to them.
+/// Limits repeated visits in a DAG walk: allows any number of different CIDs, and repeats in proportion to that number.
 pub(crate) struct RepeatedCidLimit {
     /// The number of initial steps whose CIDs aren't recorded, so that most walks record nothing. A walk may always
     /// take twice this many steps.
@@ -20,7 +20,7 @@ impl RepeatedCidLimit {
         Self { free_steps: FREE_STEPS, steps: 0, different: 0, seen: CidMap::new(budget) }
     }
 
-    /// Counts a step to `cid`.
+    /// Counts a visit to `cid`, and fails if the walk has made too many repeated visits.
     pub(crate) fn count(&mut self, cid: &Cid) -> io::Result<()> {
         self.steps += 1;
         if self.free_steps < self.steps {

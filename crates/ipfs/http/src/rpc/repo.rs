@@ -20,7 +20,7 @@ pub(crate) async fn stat(call: RpcCall) -> Result<Response, RpcError> {
     };
     Ok(json(&json!({
         "RepoSize": bytes,
-        // Kubo's value for "no limit".
+        // `u64::MAX` is Kubo's value for "no limit".
         "StorageMax": quota.unwrap_or(u64::MAX),
         "NumObjects": objects,
         "RepoPath": "",

@@ -34,7 +34,7 @@ pub(crate) fn peers(call: &RpcCall) -> Result<Response, RpcError> {
     Ok(json(&json!({ "Peers": Vec::from_iter(peers.into_iter().map(told)) })))
 }
 
-/// Counts the bytes of fetched and served blocks.
+/// Serves `stats/bw`: the totals and rates of the bytes of fetched and served blocks.
 pub(crate) fn bandwidth(call: &RpcCall) -> Response {
     let fetched = call.node().fetch_counts().bytes;
     let served = call.node().swarm().map_or(0, |swarm| swarm.status().served_bytes);
@@ -42,7 +42,8 @@ pub(crate) fn bandwidth(call: &RpcCall) -> Response {
     json(&json!({ "TotalIn": fetched, "TotalOut": served, "RateIn": rate_in, "RateOut": rate_out }))
 }
 
-/// As in Kubo, one address of each peer has to work. An unreachable peer doesn't stop the others.
+/// Serves `swarm/connect`. As in Kubo, one working address per peer is enough. An unreachable peer doesn't stop the
+/// attempts for the other peers.
 pub(crate) async fn connect(call: RpcCall) -> Result<Response, RpcError> {
     let swarm = call.swarm()?;
     let mut lines = Vec::new();
@@ -75,7 +76,8 @@ pub(crate) async fn connect(call: RpcCall) -> Result<Response, RpcError> {
     Ok(json(&json!({ "Strings": lines })))
 }
 
-/// As in Kubo, a peer without a connection gets a line, and doesn't fail the command.
+/// Serves `swarm/disconnect`. As in Kubo, a peer that isn't connected gets a line in the output, and doesn't fail the
+/// command.
 pub(crate) async fn disconnect(call: RpcCall) -> Result<Response, RpcError> {
     let swarm = call.swarm()?;
     let mut lines = Vec::new();

@@ -47,7 +47,7 @@ pub(crate) struct BodyChunks {
     body: Arc<Mutex<BoxStream<'static, io::Result<Bytes>>>>,
     /// The number of bytes fed to the multipart parser since it last produced a part or a chunk.
     unread: Arc<AtomicUsize>,
-    /// Whether the parser has used up its buffer.
+    /// Whether the multipart parser has used up its buffer, and so may be given more of the body.
     is_wanted: Arc<AtomicBool>,
     has_given: bool,
 }
@@ -129,7 +129,8 @@ impl BodyChunks {
         })
     }
 
-    /// Polls the parser, and again with input if its buffer gave no result. The second poll registers the waker.
+    /// Polls the multipart parser on its buffered bytes alone. If that gives no result, polls it again and lets it read
+    /// from the body; this second poll registers the waker.
     fn feed<T>(&self, mut parse: impl FnMut() -> Poll<T>) -> Poll<T> {
         let mut parsed = parse();
         if parsed.is_pending() {
@@ -195,7 +196,8 @@ impl Stream for BodyChunks {
 /// The maximum size of a part that is read into memory without a reservation from the memory budget.
 const UNCHARGED_BYTES_MAX: usize = 64 << 10;
 
-/// The maximum number of bytes that the parser may consume without producing a part, or a piece of one.
+/// The maximum number of bytes that the multipart parser may consume without yielding a new part or any content of the
+/// current one.
 const UNREAD_BYTES_MAX: usize = 1 << 20;
 
 /// How much of an upload is read after a failure, and how long the client may pause.

@@ -69,6 +69,6 @@ mod tests {
         assert!(noticed.is_err());
     }
 
-    /// More pins than one step can index.
+    /// The number of pins in the test, chosen so that indexing them takes more than one step.
     const PINS: u64 = 1_100;
 }

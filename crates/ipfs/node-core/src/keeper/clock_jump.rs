@@ -60,7 +60,8 @@ mod tests {
 
     const DAY: u64 = 86_400_000;
 
-    /// Each reading has the seconds since the start, and the days by which the wall clock is ahead.
+    /// For each reading, returns whether the detector allows the expiry time `expiry`. A reading is the seconds since
+    /// the start, and the days by which the wall clock is ahead.
     fn allowed<const N: usize>(expiry: u64, readings: [(u64, u64); N]) -> [bool; N] {
         let mut doubt = ClockJumpDetector::new(Duration::ZERO, DAY, Duration::from_secs(100));
         readings.map(|(seconds, days)| {

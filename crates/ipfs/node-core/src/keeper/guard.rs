@@ -157,13 +157,14 @@ enum ProtectedBlocks {
 struct IncompletePins {
     known: BTreeMap<PinId, PinProgress>,
     releasing: BTreeSet<PinId>,
-    /// The last pin listed so far. Newer pins sort after it.
+    /// The id of the last pin read from the catalog's pin list. The listing resumes after it, since newer pins have
+    /// higher ids.
     listed: Option<PinId>,
     /// The position in the catalog's list of changed pins up to which changes have been read.
     seen: Option<u64>,
     /// Whether some pin changes were missed, so that all tracked pins must be read again.
     has_missed: bool,
-    /// The last pin that was dropped from memory in favour of another.
+    /// Of the pins that were evicted from `known` because it was full, the one that had made progress most recently.
     forgotten: Option<(PinId, PinProgress)>,
 }
 
@@ -236,7 +237,8 @@ impl IncompletePins {
 /// two steps.
 const STALL_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The size limits of a DAG that is spared without pausing GC: its non-raw blocks, and all its DAG nodes.
+/// The maximum number of non-raw blocks, and (below) of all DAG nodes, in an incomplete pin's DAG that can be protected
+/// without pausing GC.
 const READS_MAX: usize = 256;
 const DAG_NODES_MAX: u64 = 65_536;
 

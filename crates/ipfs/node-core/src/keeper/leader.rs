@@ -112,7 +112,8 @@ impl TaskQueue {
     }
 }
 
-/// Only incomplete pins get fetch records, so this task is idle while there are neither such pins nor records.
+/// Periodically removes outdated fetch records. Only incomplete pins get such records, so the task is idle while there
+/// are neither incomplete pins nor records.
 async fn tidy_fetches(host: &dyn PinKeeperHost, task_queues: &[TaskQueue]) {
     let mut seen = None;
     let mut has_records = true;
@@ -135,7 +136,7 @@ fn report(error: &PinKeeperError) {
 /// The interval at which the pin changes and the queues are polled. Both are in memory.
 const BEAT: Duration = Duration::from_millis(500);
 
-/// The time between two pages of a scan.
+/// The pause between two pages of a scan over all pins.
 const PAGE_PAUSE: Duration = Duration::from_millis(20);
 
 const REFILL_PERIOD: Duration = Duration::from_secs(1);

@@ -7,7 +7,8 @@ use crate::keeper::host::{KeeperCatalog, PinKeeperError, PinKeeperReplica, read}
 
 #[derive(Debug, Default)]
 pub(crate) struct PinScan {
-    /// Whether another pass is needed. The current pass finishes first, so that the last pins are visited too.
+    /// Whether another pass over all pins has been requested. The current pass finishes first, so that the pins at the
+    /// end of the list are visited too.
     pub(crate) is_wanted: bool,
     after: Option<PinId>,
 }

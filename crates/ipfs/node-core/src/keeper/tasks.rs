@@ -63,7 +63,8 @@ impl PinTask {
         }
     }
 
-    /// How long the task waits, so that the request that changed a pin can do the work itself.
+    /// How long the task waits before it handles a changed pin, so that the request that changed the pin can do the
+    /// task's work itself.
     pub(crate) const fn delay(self) -> Duration {
         match self {
             Self::Fill | Self::Replace | Self::Release | Self::Convert => Duration::ZERO,
@@ -148,7 +149,8 @@ async fn fill(
     })
 }
 
-/// Releases `old` and the pins that `old` was to replace, if `new` is complete. A pin that was requested again stays.
+/// If the pin `new` is complete, releases the pin `old` that it replaces, and any earlier pins whose replacement by
+/// `old` was still pending. A pin is kept if a client has requested it anew since its replacement began.
 ///
 /// # Errors
 /// The call may be repeated after any error.

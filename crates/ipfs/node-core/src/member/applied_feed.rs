@@ -31,7 +31,8 @@ impl<P> AppliedEntrySender<P> {
         (Self { inputs: Mutex::new(inputs) }, told)
     }
 
-    /// Runs `step` and sends the returned inputs, before any other step can run.
+    /// Runs `step`, and sends the inputs that it returns to the data plane. A lock keeps other calls out in between, so
+    /// inputs arrive in the order of the steps.
     pub(crate) fn in_order<T>(&self, step: impl FnOnce() -> (T, Vec<ExchangeInput<P>>)) -> T {
         let inputs = self.inputs.lock();
         let (value, told) = step();
@@ -49,8 +50,8 @@ impl<P> AppliedEntrySender<P> {
     pub fn check_rows<T: Table>(&self, rows: &CatalogReader<T>, ticket: CatalogQueryId, names: Vec<Multihash>) {
         let row_names = self.in_order(|| (rows.row_names(), Vec::new()));
         let named = row_names.include_many(&names);
-        // Release the view first: a table may let writes wait for open views, and the writer holds the lock that is
-        // needed to send the response.
+        // Release the catalog view before responding, to avoid a deadlock: a table may make writes wait for open views,
+        // and the writer holds the lock that is needed to send the response.
         drop(row_names);
         let absent = match named {
             Ok(named) => {

@@ -25,7 +25,7 @@ pub enum BatchReadStep {
     /// Take a read index, wait until the read index and `at_least` are applied here, then continue with
     /// [`BatchReadStep::Look`].
     CatchUp {
-        /// The index that must also be applied here.
+        /// The minimum log index that this node must have applied, in addition to the read index.
         at_least: LogIndex,
     },
     /// Look up the catalog records of all blocks in one consistent view, then call

@@ -13,7 +13,8 @@ use bytes::{Buf, Bytes};
 /// The parts of a snapshot chunk other than its block records.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct SnapshotChunkExtras {
-    /// The [encoded](Clients::encode) sessions and imports of clients, in the last chunk; empty without any.
+    /// The [encoded](Clients::encode) sessions and imports of clients. Only a snapshot's last chunk has them; empty if
+    /// there are none.
     pub(crate) clients: Bytes,
     /// Records of gradual pins and references.
     pub(crate) records: Vec<PinRecord>,

@@ -50,11 +50,11 @@ pub struct MemberResources<'a> {
     pub sessions: SessionLimits,
 }
 
-/// The parts of a member, each with one owner.
+/// The components of a member, for the caller to take apart and run.
 ///
 /// The gate belongs in a [`Replica`](blockraft_driver::Replica); steps of the replica and application of entries by the
-/// machine may run concurrently. The owner performs `effects` in order, and passes `machine_inputs` to the gate in order. `P`
-/// is the handle of the data plane for a block.
+/// machine may run concurrently. The caller performs `effects` in order, and passes `machine_inputs` to the gate in
+/// order. `P` is the type by which the data plane refers to a block's bytes.
 #[derive(Debug)]
 pub struct MemberComponents<P = BlockPayload> {
     /// The state of the log.

@@ -56,7 +56,8 @@ impl DecodedEntryBody {
         Self { requests, inlined, inlined_count }
     }
 
-    /// Decodes a body whose inlined blocks a leader has hashed; `None` unless the body has `digest`.
+    /// Decodes an entry body without rehashing its inlined blocks, which a leader has already verified. `None` if the
+    /// body's digest isn't `digest`.
     fn vouched(digest: BodyDigest, body: &Bytes) -> Option<Self> {
         let requests = batch::decode(body);
         let inlined = requests.iter().flatten().filter_map(inlined_in);

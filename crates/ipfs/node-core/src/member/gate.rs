@@ -42,7 +42,7 @@ pub struct DataPlaneAppendGate<P = BlockPayload> {
     /// notifies it through a separate channel.
     told: LogIndex,
     ticks: u64,
-    /// The tick since which the store has been full.
+    /// The tick at which the local block store became full; `None` while it has space.
     full_since: Option<u64>,
     /// The tick at which `block_store_has_room` is logged, unless the store fills up again. `None` if the store wasn't
     /// full recently.
@@ -392,7 +392,8 @@ fn refusal(reason: ProposalRefusal) -> GateRefusal {
 /// Ticks between two status reports of the data plane.
 const STATUS_TICKS: u64 = 10;
 
-/// Ticks that a leader whose store has just become full waits before it transfers leadership.
+/// The number of ticks that a leader whose block store has just become full waits before it transfers leadership, so
+/// that it learns whether its peers are full too.
 const NOTICE_TICKS: u64 = 20;
 
 /// How many ticks the store must have had free space before `block_store_has_room` is logged.

@@ -25,7 +25,7 @@ pub enum LostLogTailError {
     TermLost {
         /// The node.
         node: NodeId,
-        /// The last term in the log.
+        /// The highest term that the log has stored.
         term: Term,
         /// The last entry applied to the catalog.
         applied: Position,

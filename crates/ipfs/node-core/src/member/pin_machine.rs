@@ -45,11 +45,11 @@ pub enum GradualPinStepsOutcome {
 pub enum PinAttemptOutcome {
     /// The pin is set.
     Pinned {
-        /// Whether the root had such a pin before.
+        /// Whether the root already had a pin with the same mode and name before this request.
         already: bool,
     },
-    /// The client has to retry with a new request id. Only the client knows whether another node has responded in the
-    /// meantime.
+    /// The attempt ended without a complete pin. The client has to retry with a new request id, since only the client
+    /// knows whether another node has responded to its request in the meantime.
     Again,
     /// The request fails with the error that occurred during the `Fill` step.
     Failed,

@@ -86,7 +86,7 @@ enum ReadStage {
 /// Why the result of a catalog lookup is recent enough to be returned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ReadFreshnessBasis {
-    /// The look-up satisfies the requested consistency at any later time.
+    /// The catalog lookup already satisfies the requested consistency, however late the response is returned.
     Sufficient,
     /// A proof of freshness, taken before the look-up. The proof must still be valid when the response is returned.
     Freshness(FreshnessProof),

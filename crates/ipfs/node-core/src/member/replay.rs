@@ -38,11 +38,11 @@ pub(crate) struct InlinedBlockSource<'a> {
 pub struct ReferencedBlock {
     /// The multihash and length of the block.
     pub named: BlockDescriptor,
-    /// The index of the entry.
+    /// The index of the log entry that references the block.
     pub index: LogIndex,
 }
 
-/// The results of a replay.
+/// What was learned from replaying the log's entries.
 #[derive(Debug)]
 pub(crate) struct ReplayResults {
     /// The blocks that log entries reference but don't inline.

@@ -60,7 +60,7 @@ pub enum SettingsError<E> {
 /// The stored state of one setting at one moment.
 #[derive(Debug)]
 pub struct SettingValue {
-    /// The head record, if the key has one.
+    /// The CID of the setting's head record, if the setting has one.
     pub record: Option<Cid>,
     /// The head record that a writer stores first: it claims a new generation and leaves the value unchanged.
     pub claim: SettingHeadRecord,

@@ -36,7 +36,8 @@ pub struct WriteMachine {
     /// The log position at which a read index confirmed that the block is already in the catalog, if it did.
     present: Option<Position>,
     inline_bytes_max: u32,
-    /// A block longer than this is inlined only if this node has no capacity to replicate it outside the log.
+    /// The length in bytes above which a block is inlined only if this node has no capacity to replicate it outside the
+    /// log.
     divert_above: u32,
     within: Duration,
     deadline: MonotonicTime,
@@ -54,7 +55,7 @@ enum PutBytes {
     Here(Block),
     /// The block is being replicated outside the log, although it is small enough to be inlined.
     Diverted(Block),
-    /// The bytes are inlined, because this node had no capacity to replicate them.
+    /// The bytes are inlined in the log entry, because this node had no capacity to replicate them outside the log.
     InlinedInstead,
     /// The block is already in the catalog and this node has an intact copy, so every member probably has one. The
     /// first attempt submits the command without the bytes.
@@ -90,8 +91,8 @@ pub enum WriteStep {
 /// The result of a successful write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CompletedWrite {
-    /// The outcome, and the position of the entry; [`Nothing`](Outcome::Nothing) for a command with a
-    /// `dag` outcome.
+    /// The command's outcome and the log position of its entry. The outcome is [`Nothing`](Outcome::Nothing) for a pin
+    /// or reference command, whose result is in `dag`.
     pub settled: RecordedOutcome,
     /// The outcome of a pin or reference command; `None` for other commands.
     pub dag: Option<DagOutcome>,
@@ -413,7 +414,8 @@ impl WriteMachine {
         WriteStep::Pause { until }
     }
 
-    /// The response to the client for a command that was executed.
+    /// Builds the client's response for an executed command. Fails if the outcome can't belong to this command, as when
+    /// a request id was reused.
     fn done(&self, done: CompletedWrite) -> Result<CompletedWrite, WriteError> {
         let outcome = session_response(done);
         let is_own = match &self.command {

@@ -29,7 +29,7 @@ pub fn origins(notices: impl DoubleEndedIterator<Item = (u32, String)>) -> BTree
     origins
 }
 
-/// The key of the notice that `epoch` has adopted the prefix.
+/// The object key of the notice that `epoch` has adopted the objects under the cluster's bucket prefix.
 #[must_use]
 pub fn adoption_key(epoch: u32) -> String {
     format!("{ADOPTIONS}/{epoch:08x}")

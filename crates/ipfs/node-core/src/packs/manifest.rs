@@ -29,9 +29,9 @@ pub struct BackupManifest {
     pub ancestors: BTreeMap<String, Position>,
     /// When the saved state was captured, in seconds since 1970.
     pub time: u64,
-    /// The last log entry that the state reflects.
+    /// The last log entry that the backed-up state includes.
     pub position: Position,
-    /// The number of blocks.
+    /// The number of blocks in the backed-up state.
     pub blocks: u64,
     /// The total length of the blocks.
     pub bytes: u64,
@@ -47,7 +47,8 @@ pub struct BackupManifest {
     /// Length and digest of the object with the peer and IPNS keys. Only an encrypted backup can have one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub swarm_keys: Option<(u64, String)>,
-    /// The keys that the backup lacks, each with the reason. Releases up to 0.7.0 list them only in an encrypted backup.
+    /// The peer and IPNS keys that the backup lacks, each with the reason. Releases up to 0.7.0 list them only in an
+    /// encrypted backup.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing_keys: Vec<String>,
     /// The progress of rechecking the packs, as of this backup. Checkpoints have none, and releases up to 0.7.0 neither
@@ -69,7 +70,7 @@ pub struct PackRecheckProgress {
     pub number: u64,
     /// When the backup began, in seconds since 1970.
     pub time: u64,
-    /// The first 32 bits of the pack id at which the next backup continues.
+    /// The first 32 bits of the id of the pack at which the next backup resumes rechecking.
     pub next: u32,
 }
 
@@ -90,7 +91,7 @@ pub struct DumpLayer {
     pub id: String,
     /// When the layer's state was captured, in seconds since 1970.
     pub time: u64,
-    /// The last log entry that the state reflects.
+    /// The last log entry that this layer's catalog state includes.
     pub position: Position,
     /// Length and digest of each chunk.
     pub chunks: Vec<(u64, String)>,
@@ -185,7 +186,7 @@ impl BackupManifest {
     }
 }
 
-/// Builds an id from a time in seconds since 1970, and the digits that follow the time.
+/// Builds a backup id from `time`, in seconds since 1970, followed by `digits` in hexadecimal.
 #[must_use]
 pub fn id(time: u64, digits: u32) -> String {
     let time = date::rfc3339(i128::from(time) * 1_000_000_000).or_else(|| date::rfc3339(0)).unwrap_or_default();

@@ -17,9 +17,9 @@ use crate::payloads::seeded_map::{NameMap, seeded_map};
 #[derive(Debug)]
 pub(crate) struct AnnouncedPayloads {
     boot: BootNonce,
-    /// For each peer, the deadline of each announced payload.
+    /// For each peer, the tick until which each payload that it has announced is expected.
     deadlines: BTreeMap<NodeId, NameMap<u64>>,
-    /// For each peer, the latest refused pushes.
+    /// For each peer, the ids of its most recent pushes that this node refused.
     refused: BTreeMap<NodeId, BTreeSet<RemoteRequestId>>,
     /// A lower limit on all deadlines, so that most ticks can skip the search for expired ones.
     earliest: u64,

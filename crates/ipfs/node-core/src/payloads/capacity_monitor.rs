@@ -20,7 +20,7 @@ use crate::payloads::tickets::RequestIdAllocator;
 pub(crate) struct CapacityMonitor<P> {
     /// The interval in ticks between probe writes, and between full-store notices to the peers.
     interval: u64,
-    /// The tick of the next probe and notice; none while the store has free space.
+    /// The tick of the next probe write and full-store notice; `None` while the store has free space.
     due: Option<u64>,
     /// The last probe block, unless it was stored. It is reused to avoid hashing a new one.
     probe: Option<P>,

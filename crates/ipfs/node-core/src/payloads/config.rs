@@ -128,7 +128,7 @@ pub enum ConfigError {
     /// `grace_ticks` is so short that a pushed block could be deleted while a put still relies on its acknowledgement.
     #[error("grace_ticks must be greater than put_ticks_max plus push_ticks_max")]
     GraceTooShort,
-    /// A limit of zero would stop all progress.
+    /// A setting is zero, which would stop all progress.
     #[error("{name} must not be zero")]
     Zero {
         /// The name of the setting that is zero.

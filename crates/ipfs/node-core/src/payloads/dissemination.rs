@@ -46,7 +46,7 @@ pub(crate) struct PayloadDisseminator<P> {
     sending: SeededMap<(Multihash, NodeId), u64>,
     lanes: BTreeMap<NodeId, PeerPushQueue>,
     bytes: u64,
-    /// The part of `bytes` that the local store is writing.
+    /// How many of the payload bytes counted in `bytes` are still being written to the local store.
     storing_bytes: u64,
 }
 
@@ -56,7 +56,7 @@ struct PayloadTransfer<P> {
     /// The puts that share this transfer, in ascending order of id.
     puts: SmallVec<PutId, 1>,
     placement: BlockPlacement,
-    /// Whether all of `puts` were reported as ready.
+    /// Whether `PutReady` has been reported for every put in `puts`.
     is_ready: bool,
     /// The block's position in `PayloadDisseminator::unwritten`, while its local write hasn't started.
     queue_position: Option<QueuePosition>,
@@ -192,7 +192,8 @@ impl<P: Payload> PayloadDisseminator<P> {
         self.puts.contains_key(&op)
     }
 
-    /// Closes a put.
+    /// Forgets the put `op`. If no other put shares its transfer, also drops the transfer and releases the block's
+    /// lease.
     pub(crate) fn close(&mut self, op: PutId, round: &mut DisseminationContext<'_, P>) {
         let Some(put) = self.puts.swap_remove(&op) else { return };
         let Some(transfer) = self.transfers.get_mut(&put.name) else { return };
@@ -388,7 +389,7 @@ impl<P: Payload> PayloadDisseminator<P> {
         }
     }
 
-    /// Whether the block gets its quorum once the late pushes have arrived.
+    /// Whether a quorum will have the block if its overdue pushes, which are still being sent, succeed.
     fn may_arrive(&self, name: Multihash, view: &ClusterView) -> bool {
         let Some(transfer) = self.transfers.get(&name) else { return false };
         let is_moving = |ask| matches!(ask, StoreRequestState::Late { counter } if self.pushes.contains_key(&counter));
@@ -485,7 +486,7 @@ impl<P: Payload> PayloadDisseminator<P> {
         }
     }
 
-    /// Pushes queued blocks while the lane has capacity.
+    /// Pushes the blocks queued for `peer` while the lane to that peer has capacity.
     fn fill(&mut self, peer: NodeId, round: &mut DisseminationContext<'_, P>) {
         loop {
             let Some(lane) = self.lanes.get_mut(&peer) else { return };

@@ -196,7 +196,7 @@ pub enum ExistingCopyPolicy {
     Replace,
 }
 
-/// The space available to a write.
+/// Whether a block store write may use the reserved disk space.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WriteSpaceAllowance {
     /// Only the ordinary free space, excluding the reserve.

@@ -79,7 +79,7 @@ pub struct PayloadExchange<P> {
     /// How far each member's log has got, for computing replication lag; `None` unless this node is the leader.
     lag_inputs: Option<ReplicationLagInputs>,
     length_conflicts: u64,
-    /// Whether an event may have made a fetch possible.
+    /// Whether an event may have made it possible to start another payload fetch.
     may_fetch: bool,
     out: Vec<ExchangeEffect<P>>,
 }

@@ -115,7 +115,7 @@ struct WantedPayload {
     /// The peers that reported a missing or damaged copy in the current pass through all peers.
     absent: BTreeSet<NodeId>,
     retry_at: u64,
-    /// A write failed for lack of space, and the store still accepts writes.
+    /// Whether a write of this payload failed for lack of space, although the store still accepts writes.
     found_no_space: bool,
     stage: FetchStage,
 }
@@ -185,7 +185,7 @@ impl PayloadFetcher {
         self.wants.contains_key(&name)
     }
 
-    /// The required length of the payload, if wanted.
+    /// The length that the payload `name` must have; `None` if this node isn't trying to get that payload.
     pub(crate) fn expected_length(&self, name: Multihash) -> Option<u32> {
         self.wants.get(&name).map(|want| want.length)
     }
@@ -297,7 +297,7 @@ impl PayloadFetcher {
         self.heard = heard;
     }
 
-    /// Starts all possible fetches.
+    /// Starts every payload fetch that can start now.
     pub(crate) fn pump<P: Payload>(&mut self, round: &mut FetchContext<'_, P>) {
         if core::mem::take(&mut self.reviews_parked) {
             let may_start = |name: &Multihash| self.wants.get(name).is_some_and(|want| !want.must_wait(*name, round));

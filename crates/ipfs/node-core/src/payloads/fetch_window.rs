@@ -25,9 +25,9 @@ impl Default for FetchWindows {
 pub(crate) struct FetchWindow {
     /// The initial and minimum size of the window.
     least: usize,
-    /// Fetches allowed beyond `least`.
+    /// The number of fetches by which the window currently exceeds its minimum size, `least`.
     extra: usize,
-    /// The tick of the last refusal or time-out.
+    /// The last tick at which a fetch was refused or timed out.
     overrun_at: Option<u64>,
 }
 
@@ -40,7 +40,8 @@ impl FetchWindow {
         self.least + self.extra
     }
 
-    /// Records the response to one of `in_flight` fetches.
+    /// Adjusts the window after the response to a fetch: a late response shrinks it, and a prompt one may grow it.
+    /// `in_flight` is the number of open fetches.
     pub(crate) fn record_response(
         &mut self,
         in_flight: usize,
@@ -60,7 +61,7 @@ impl FetchWindow {
         }
     }
 
-    /// Records a fetch that timed out, or found its peer busy.
+    /// Shrinks the window after a fetch timed out, or was refused by a busy peer.
     pub(crate) const fn overrun(&mut self, now: u64) {
         self.extra /= 2;
         self.overrun_at = Some(now);

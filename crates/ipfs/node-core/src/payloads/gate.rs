@@ -87,7 +87,8 @@ impl PayloadGate {
         (prefix, held)
     }
 
-    /// Records a durable payload, and tells whether the first waiting entry may be complete now.
+    /// Records that a payload is now durable, and returns whether the first waiting entry may now have all its
+    /// payloads.
     pub(crate) fn durable(&mut self, named: BlockDescriptor) -> PayloadGateProgress {
         match self.lacking.get(&named.name).copied() {
             Some((index, length)) if length == named.length => {
@@ -159,7 +160,7 @@ impl PayloadGate {
 /// How a newly durable payload affects the entries that are waiting to be appended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PayloadGateProgress {
-    /// No entry was waiting for the payload.
+    /// No entry was waiting for the payload that became durable.
     Unmoved,
     /// An entry was waiting for the payload, but the first waiting entry still lacks others.
     Closer,

@@ -1,4 +1,4 @@
-//! Events reported to an exchange.
+//! The input events of the payload exchange.
 
 use blockraft_blocks::Multihash;
 use blockraft_types::{LogIndex, Membership, NodeId, Position, RemoteRequestId, Term};
@@ -39,15 +39,15 @@ pub enum ExchangeInput<P> {
     /// The proposal's entry is in the log (after its [`ExchangeInput::Appended`]) or never will be. Releases the
     /// proposal's leases, and stops waiting for its payloads.
     ProposalClosed {
-        /// The proposal.
+        /// The id of the closed proposal.
         ticket: PendingProposalId,
     },
     /// A read found the local copy of a block missing or damaged, and a second lookup confirmed that the block is still
     /// in the catalog.
     Repair {
-        /// The block.
+        /// The multihash of the block to repair.
         name: Multihash,
-        /// The length recorded in the catalog.
+        /// The block's length in bytes, as recorded in the catalog.
         length: u32,
     },
 
@@ -69,7 +69,7 @@ pub enum ExchangeInput<P> {
     },
     /// The bulk lane has finished or abandoned a push, and no longer buffers any of its bytes.
     PushEnded {
-        /// The peer.
+        /// The peer to which the payload was pushed.
         to: NodeId,
         /// The id of the push.
         ticket: RemoteRequestId,
@@ -96,21 +96,21 @@ pub enum ExchangeInput<P> {
 
     /// A `Store` effect has ended: the payload is durable, or the write failed.
     Stored {
-        /// The block.
+        /// The multihash of the block that was to be stored.
         name: Multihash,
         /// Success means that the block would survive a power cut.
         result: Result<(), StoreFailure>,
     },
     /// The response to a `Stat` effect.
     Statted {
-        /// The block.
+        /// The multihash of the block that was looked up.
         name: Multihash,
         /// The length of the *durable* copy in bytes; none if no copy exists or the store can't tell.
         length: Option<u32>,
     },
     /// A `Delete` effect has ended.
     Removed {
-        /// The block.
+        /// The multihash of the block that was to be deleted.
         name: Multihash,
         /// Success means that the block is gone for good.
         result: Result<(), StoreFailure>,
@@ -119,13 +119,13 @@ pub enum ExchangeInput<P> {
     StoreListed {
         /// The blocks on this page of the listing.
         entries: Vec<BlockDescriptor>,
-        /// The start of the next page; none at the end.
+        /// The cursor for the next page of the store's listing; `None` after the last page.
         next: Option<Multihash>,
     },
     /// The response to a `CheckRows` effect, valid for some moment since the query. Entries applied between that moment
     /// and the response are reported first, as [`ExchangeInput::Applied`].
     RowsChecked {
-        /// Identifies the query.
+        /// The id of the `CheckRows` query that this input responds to.
         ticket: CatalogQueryId,
         /// The queried blocks that are not in the catalog.
         absent: Vec<Multihash>,
@@ -134,7 +134,7 @@ pub enum ExchangeInput<P> {
     /// The Raft core appended an entry (possibly not durable yet). Must list *every* put of the entry, inlined or not,
     /// and must be reported right after the core's step, before any other input.
     Appended {
-        /// Term and index.
+        /// The term and index of the log entry.
         position: Position,
         /// The blocks put by the entry.
         names: Vec<BlockDescriptor>,
@@ -147,7 +147,7 @@ pub enum ExchangeInput<P> {
     /// The Raft core truncated its log. The blocks of the removed entries stay protected from deletion until an entry
     /// of a later term is durable.
     Truncated {
-        /// The first removed index.
+        /// The index of the first log entry that the truncation removed.
         from: LogIndex,
     },
     /// Entries that never reached the log: the core refused entries admitted by `reserve_append`, or held entries are
@@ -157,7 +157,7 @@ pub enum ExchangeInput<P> {
         /// Term and index of the dropped entries.
         positions: Vec<Position>,
     },
-    /// The entry was applied to the catalog.
+    /// A committed log entry was applied to the catalog.
     Applied {
         /// The index of the entry.
         index: LogIndex,
@@ -176,17 +176,18 @@ pub enum ExchangeInput<P> {
     },
     /// The log was compacted, the compaction is synced, and the catalog is flushed up to `through`.
     Compacted {
-        /// The last removed index.
+        /// The index of the last log entry that the compaction removed.
         through: LogIndex,
     },
     /// A log entry found at start-up.
     Replayed {
-        /// Term and index.
+        /// The term and index of the replayed log entry.
         position: Position,
         /// The blocks put by the entry.
         names: Vec<BlockDescriptor>,
     },
-    /// The whole log has been reported. No block is reclaimed before this input.
+    /// All entries that were in the log at startup have been reported as `Replayed`. No block is reclaimed before this
+    /// input.
     ReplayFinished {
         /// The last entry applied to the local catalog. Snapshots can be exported from this entry on, even if no entry
         /// is applied after the start.
@@ -215,7 +216,7 @@ pub enum ExchangeInput<P> {
     },
     /// A snapshot chunk arrived over the bulk lane, and the caller has verified its digest.
     ChunkArrived {
-        /// The sender.
+        /// The peer that sent the snapshot chunk.
         from: NodeId,
         /// The sender's id for the snapshot export.
         export: RemoteRequestId,
@@ -259,7 +260,7 @@ pub enum ExchangeInput<P> {
 /// Why a store operation failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StoreFailure {
-    /// No space; a later attempt may succeed.
+    /// The block store has no free space; a later attempt may succeed.
     Full,
     /// The store accepts no more writes until the process restarts.
     Poisoned,
@@ -270,11 +271,11 @@ pub enum StoreFailure {
 pub enum PushOutcome {
     /// The lane sent all bytes. Only the receipt proves that the peer stored the payload.
     Sent,
-    /// The lane gave up.
+    /// The bulk lane abandoned the push.
     Failed,
 }
 
-/// How a read for a peer ended.
+/// The outcome of reading a block from the store to serve a peer's fetch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PeerReadOutcome {
     /// The bulk lane took the payload. If the lane loses the payload, the peer's fetch times out.

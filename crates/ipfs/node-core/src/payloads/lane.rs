@@ -26,13 +26,13 @@ pub(crate) struct PeerPushQueue {
 /// The backoff state of a lane after wasted pushes: those that the peer refused or didn't acknowledge in time.
 #[derive(Debug, Default)]
 struct PushBackoff {
-    /// How far the lane's limit is below `lane_bytes_max`.
+    /// The number of bytes by which wasted pushes have lowered the lane's limit below `lane_bytes_max`.
     narrowed_bytes: u64,
     /// Whether a push was refused or timed out since the peer last stored one.
     is_doubtful: bool,
     /// The number of backoff pauses since the peer last stored a push. Determines the length of the next pause.
     pauses: u32,
-    /// The tick at which the last pause ends.
+    /// The tick until which no push may start on this lane.
     paused_until: u64,
     /// The tick at which the backoff ends, unless another push is refused or times out.
     until: u64,
@@ -64,7 +64,7 @@ impl PeerPushQueue {
         backoff.until = now.max(backoff.paused_until).saturating_add(config.push_ticks_max.saturating_mul(2));
     }
 
-    /// Records a push that is durable at the peer.
+    /// Records that a pushed payload is durable at the peer, which raises a lowered byte limit of the lane.
     pub(crate) fn kept(&mut self, length: u32) {
         let narrowed_bytes = self.backoff.narrowed_bytes.saturating_sub(length.div_ceil(KEPT_PER_WASTED).into());
         self.backoff = PushBackoff { narrowed_bytes, until: self.backoff.until, ..PushBackoff::default() };

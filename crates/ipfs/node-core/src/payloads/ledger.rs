@@ -55,10 +55,11 @@ pub(crate) struct BlockLedger<P> {
     records: CursorMap<LedgerRecord<P>>,
     /// The schedule of unused blocks, each to be reclaimed at its deadline unless it turns out to be in the catalog.
     due: ReclaimSchedule,
-    /// Blocks whose deadline is a future tick. They are added to `due` only before its next use: most blocks get their
-    /// log entry before then, and so are never added.
+    /// Blocks whose reclamation deadline is a future tick. They are added to the schedule `due` only just before the
+    /// schedule is next used: most blocks get their log entry before then, and so are never added.
     due_later: Vec<Multihash>,
-    /// Deleted blocks, by their delete entry, until the log is compacted past the entry.
+    /// Deleted blocks, keyed by the index of the log entry that deleted them. Their bytes are kept until the log is
+    /// compacted past that entry.
     held: BTreeMap<LogIndex, BTreeSet<Multihash>>,
     held_blocks: usize,
     watched: BTreeSet<Multihash>,
@@ -151,7 +152,7 @@ impl<P: Payload> BlockLedger<P> {
             || self.records.get(&name).is_some_and(|record| matches!(record.state, StorageState::Storing(..)))
     }
 
-    /// The length of the durable copy.
+    /// Returns the length in bytes of the block's local copy, if that copy is known to be durable.
     pub(crate) fn durable_length(&self, name: Multihash) -> Option<u32> {
         self.records
             .get(&name)
@@ -352,7 +353,8 @@ impl<P: Payload> BlockLedger<P> {
         }
     }
 
-    /// Records a delete by the entry at `index`: the bytes stay until the log is compacted past the entry.
+    /// Records that the log entry at `index` deleted a block. The block's bytes stay until the log is compacted past
+    /// that entry.
     pub(crate) fn deleted(&mut self, name: Multihash, index: LogIndex) {
         let record = self.records.get_or_insert(name, LedgerRecord::new);
         record.row = CatalogVisibility::Absent;
@@ -504,7 +506,8 @@ impl<P: Payload> BlockLedger<P> {
         out.push(ExchangeEffect::Store { payload, intent, space: WriteSpaceAllowance::Common });
     }
 
-    /// Updates the counts, the reclamation schedule and the tracking of a block after a change.
+    /// Updates a block's staging charge and reclamation deadline after its record has changed, and drops the record if
+    /// it is no longer needed.
     fn settle(&mut self, name: Multihash) {
         self.watched.remove(&name);
         let Some(record) = self.records.get_mut(&name) else { return };

@@ -18,7 +18,8 @@ pub(crate) struct LoggedBlocks {
     entries: BTreeMap<LogIndex, LoggedEntry>,
     /// Truncated entries, which may still be on disk until an entry of a later term is durable.
     condemned: Vec<LogTruncation>,
-    /// Payload bytes of all entries before the first entry in `entries`, so that totals stay comparable.
+    /// The running total of payload bytes before the first entry in `entries`. It keeps the entries' running totals
+    /// comparable after a compaction.
     bytes_before: u64,
     names: usize,
 }

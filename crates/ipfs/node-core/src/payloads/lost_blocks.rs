@@ -16,7 +16,8 @@ pub(crate) struct LostBlocks {
     /// the catalog. `present` is the same for the current snapshot.
     earlier: BTreeMap<Multihash, Position>,
     present: BTreeMap<Multihash, Position>,
-    /// The first block of the current snapshot that was unavailable for an earlier snapshot too.
+    /// The first block of the snapshot being imported that no peer could deliver, neither for this snapshot nor for an
+    /// earlier one.
     first: Option<Multihash>,
 }
 
@@ -46,7 +47,8 @@ impl LostBlocks {
         is_again
     }
 
-    /// Records a durable copy. Returns whether the block had been recorded as unavailable.
+    /// Records that a block now has a durable copy on this node. Returns whether the block had been recorded as
+    /// unavailable.
     pub(crate) fn found(&mut self, name: Multihash) -> bool {
         self.earlier.remove(&name).or_else(|| self.present.remove(&name)).is_some()
     }

@@ -33,7 +33,8 @@ pub struct ManifestRow {
     pub named: BlockDescriptor,
     /// The position of the entry that added the block to the catalog.
     pub created: Position,
-    /// Further data of the state machine about the block, opaque to the data plane. Empty for most blocks.
+    /// The catalog's data about the block beyond its length and position, such as its pins or its location in the
+    /// bucket. Opaque to the data plane, and empty for most blocks.
     pub block_refs: Bytes,
 }
 

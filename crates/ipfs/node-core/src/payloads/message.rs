@@ -19,7 +19,7 @@ pub enum ExchangeMessage {
     Receipt(PayloadPushReceipt),
     /// A request for a payload.
     Fetch(PayloadRequest),
-    /// The response to a fetch that fails.
+    /// The response to a fetch that the peer can't serve.
     Missing(PayloadMissingResponse),
     /// A member far behind asks for a snapshot.
     SnapshotWanted(SnapshotExportRequest),
@@ -27,7 +27,7 @@ pub enum ExchangeMessage {
     ExportOpened(SnapshotExportResponse),
     /// The receiver of a snapshot requests the next chunk.
     ChunkWanted(SnapshotChunkRequest),
-    /// The snapshot doesn't exist (any more): ask for another snapshot.
+    /// The requested snapshot export doesn't exist, or was closed. The receiver should ask for a new snapshot.
     ExportGone(RemoteRequestId),
     /// The receiver no longer needs the snapshot.
     ExportClosed(RemoteRequestId),
@@ -128,7 +128,7 @@ pub struct PayloadRequest {
     pub ticket: RemoteRequestId,
     /// The block.
     pub name: Multihash,
-    /// The expected length.
+    /// The expected length of the payload, in bytes.
     pub length: u32,
 }
 
@@ -137,7 +137,7 @@ pub struct PayloadRequest {
 pub struct PayloadMissingResponse {
     /// The id of the fetch request that this responds to.
     pub ticket: RemoteRequestId,
-    /// The block.
+    /// The multihash of the requested block.
     pub name: Multihash,
     /// Why the payload can't be sent.
     pub reason: PayloadMissingReason,
@@ -150,7 +150,7 @@ pub enum PayloadMissingReason {
     Absent,
     /// The node's copy doesn't match its multihash.
     Damaged,
-    /// Too many payloads are being served; ask again later.
+    /// The peer is already serving too many payloads. The requester should retry later.
     Busy,
 }
 

@@ -67,8 +67,8 @@ impl PendingProposals {
         self.open.contains_key(&ticket)
     }
 
-    /// Records a durable payload, and returns the proposals ready or refused by now. The caller closes refused
-    /// proposals.
+    /// Records that a payload is now durable, and returns the proposals that are ready or refused as a result. The
+    /// caller closes the refused ones.
     pub(crate) fn durable(&mut self, durable: BlockDescriptor) -> Vec<FinishedProposal> {
         let mut settled = Vec::new();
         for ticket in self.waiting.remove(&durable.name).unwrap_or_default() {

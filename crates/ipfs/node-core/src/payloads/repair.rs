@@ -15,7 +15,7 @@ impl PendingBlockRepairs {
         self.deadlines.entry(name).or_insert(deadline);
     }
 
-    /// Ends a repair, and tells whether a repair was open.
+    /// Ends the repair of a block. Returns whether a repair of that block was in progress.
     pub(crate) fn close(&mut self, name: Multihash) -> bool {
         self.deadlines.remove(&name).is_some()
     }

@@ -17,7 +17,7 @@ pub(crate) struct RetainedLog {
 /// The space that retained log entries take, which a compaction would free.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct RetentionCost {
-    /// Bytes on the disk.
+    /// The estimated disk space that a log compaction would free, in bytes.
     pub(crate) bytes: u64,
     /// The number of deleted blocks. Each has a record in memory.
     pub(crate) deleted_blocks: u64,
@@ -31,7 +31,7 @@ impl RetainedLog {
         }
     }
 
-    /// Forgets the entries up to `pinned`, and returns the cost of the others.
+    /// Stops tracking the log entries up to index `pinned`, and returns the total cost of retaining the later entries.
     pub(crate) fn keep_after(&mut self, pinned: LogIndex) -> RetentionCost {
         while let Some(first) = self.entries.first_entry().filter(|first| *first.key() <= pinned) {
             let cost = first.remove();

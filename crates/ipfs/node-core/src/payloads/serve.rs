@@ -18,9 +18,9 @@ use crate::payloads::tickets::RequestIdAllocator;
 #[derive(Debug, Default)]
 pub(crate) struct PeerFetchServer {
     open: BTreeMap<PeerReadId, (NodeId, PayloadRequest)>,
-    /// The keys of `open`, by peer and block.
+    /// Maps a peer and a requested block to the id of their read in `open`.
     tickets: BTreeMap<(NodeId, Multihash), PeerReadId>,
-    /// The total length of the requested payloads.
+    /// The total length in bytes of the payloads that are being read for peers.
     bytes: u64,
 }
 

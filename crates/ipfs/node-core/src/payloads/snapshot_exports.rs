@@ -33,7 +33,7 @@ use crate::payloads::tickets::RequestIdAllocator;
 #[derive(Debug, Default)]
 pub(crate) struct SnapshotExports {
     open: BTreeMap<SnapshotExportId, SnapshotExportState>,
-    /// Deleted blocks whose length the store hasn't reported yet, with their delete entry.
+    /// Deleted blocks whose length the store hasn't reported yet, each with the index of the log entry that deleted it.
     unmeasured: BTreeMap<Multihash, LogIndex>,
 }
 
@@ -93,7 +93,8 @@ impl SnapshotExports {
             return;
         }
         let ticket = SnapshotExportId(tickets.draw());
-        // Pin the log before the view opens, so that no entry after the view can be compacted.
+        // Stop log compaction before the snapshot's view of the catalog opens, so that all entries after the snapshot
+        // stay available to the receiver.
         let export = SnapshotExportState {
             to: from,
             asked: wanted.ticket,

@@ -51,7 +51,7 @@ pub(crate) struct SnapshotImport {
     pub(crate) snapshot_blocks: u64,
 }
 
-/// The failures of the import attempts since the first offer.
+/// What went wrong in the snapshot import attempts since the leader first offered a snapshot.
 #[derive(Debug)]
 struct SnapshotImportFailures {
     lost: LostBlocks,
@@ -141,7 +141,7 @@ struct SnapshotDownload {
     requests: u32,
     /// When the exporting peer was last told that the snapshot is needed.
     told_at: u64,
-    /// When the last payload was found durable.
+    /// The tick at which the import last made progress by finding a payload durable.
     moved_at: u64,
     /// Set if this attempt reads the snapshot's block list only to delete unreferenced blocks from a full store.
     snapshot_cleanup: Option<SnapshotCleanup>,
@@ -167,7 +167,7 @@ struct IncompleteChunk {
     chunk: SnapshotChunk,
     /// The number of the chunk's blocks that have been leased and checked for a local copy so far.
     begun: usize,
-    /// The examined blocks that are not durable on this node.
+    /// The chunk's blocks that have been checked so far and have no durable copy on this node.
     missing: BTreeSet<Multihash>,
     handed: SnapshotHandoverState,
 }
@@ -240,12 +240,12 @@ impl SnapshotImport {
         }
     }
 
-    /// Records an appended or replayed entry.
+    /// Records that this node's log reaches `position`, after an entry was appended or replayed.
     pub(crate) fn log_reaches(&mut self, position: Position) {
         self.newest = self.newest.max(position);
     }
 
-    /// Ends the wait for unavailable blocks, since one of them may be available now.
+    /// Ends the pause that follows an import attempt with unavailable blocks, since one of them may be available now.
     pub(crate) const fn end_rest(&mut self) {
         if let ImportStage::Resting { until } = &mut self.stage {
             *until = 0;
@@ -344,7 +344,7 @@ impl SnapshotImport {
         self.advance(round);
     }
 
-    /// Handles a durable payload.
+    /// Records that a payload is now durable, so that the import no longer waits for it or fetches it.
     pub(crate) fn durable<P: Payload>(&mut self, name: Multihash, round: &mut ImportContext<'_, P>) {
         if self.failures.lost.found(name) {
             self.end_rest();

@@ -1,4 +1,4 @@
-//! The state of an exchange as shown to an operator.
+//! The status of the payload exchange, as shown to an operator.
 
 use blockraft_types::{LogIndex, NodeId};
 
@@ -8,14 +8,14 @@ use crate::payloads::replication_lag::ReplicationLag;
 /// The current counters and queue sizes of payload replication, along with their limits.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExchangeStatus {
-    /// The limits of the values below.
+    /// The exchange's configuration, which sets the limits for the counters in this struct.
     pub bounds: PayloadExchangeConfig,
     /// The number of blocks that the exchange tracks: referenced by the log, leased, staged or being written.
     /// Independent of the size of the store.
     pub names: usize,
     /// The number of block references tracked for entries in the uncompacted log.
     pub log_names: usize,
-    /// Leases by holder.
+    /// The number of block leases, for each kind of holder.
     pub leases: LeaseCounts,
     /// The number of staged blocks (stored or being written, but referenced by neither a log entry nor the catalog)
     /// that count towards [`PayloadExchangeConfig::staged_blocks_max`].
@@ -34,13 +34,13 @@ pub struct ExchangeStatus {
     pub gate_fetches: usize,
     /// The number of bytes being fetched for entries that are waiting to be appended.
     pub gate_fetch_bytes: u64,
-    /// Fetches in flight for repairs and proposals.
+    /// The number of payload fetches in flight for repairs and proposals.
     pub other_fetches: usize,
-    /// Bytes of fetches for repairs and proposals.
+    /// The total size in bytes of the payloads being fetched for repairs and proposals.
     pub other_fetch_bytes: u64,
     /// Fetches in flight for a snapshot.
     pub snapshot_fetches: usize,
-    /// Bytes of fetches for a snapshot.
+    /// The total size in bytes of the payloads being fetched for a snapshot.
     pub snapshot_fetch_bytes: u64,
     /// The number of block records imported from snapshots since the process started.
     pub imported_names: u64,
@@ -64,7 +64,7 @@ pub struct ExchangeStatus {
     pub inline_bytes: u64,
     /// The number of blocks being deleted, or being checked against the catalog for deletion.
     pub reclaims: usize,
-    /// Blocks reclaimed since the start.
+    /// The number of blocks reclaimed since the node started.
     pub reclaimed: u64,
     /// Entries with a wrong length for a block, and payloads with an unexpected length: a sign of a bug or a malicious
     /// peer, worth an alarm.
@@ -109,7 +109,7 @@ pub struct BulkLaneStatus {
     pub bytes: u64,
     /// Pushes handed to the lane and not acknowledged yet.
     pub pushes: usize,
-    /// Puts queued for capacity because the quorum may need this peer.
+    /// The number of puts that wait for capacity on this lane, because their quorum may need this peer.
     pub waiting: usize,
     /// The total size, since the process started, of the payloads that weren't pushed because the lane was full. The
     /// peer fetches the payloads when their entries arrive.

@@ -14,7 +14,7 @@ impl RequestIdAllocator {
         Self { incarnation, boot, last: 0 }
     }
 
-    /// A number not used before by this process.
+    /// Returns a request number that this process hasn't used before.
     pub(crate) const fn draw(&mut self) -> u64 {
         self.last += 1;
         self.last

@@ -22,6 +22,6 @@ pub fn is_draining(policy: &TieringPolicy, tier: &BucketTier, leader: NodeId) ->
 /// The name of the task that uploads the queued blocks.
 pub(crate) const PACKING: &str = "packing";
 
-/// The tasks whose failures stop neither uploads nor evictions.
+/// The prefixes of the failure messages of those background tasks whose failure stops neither uploads nor evictions.
 const SIDE_TASKS: [&str; 6] =
     ["purging:", "removing restore points:", "scrubbing:", "storing a checkpoint:", "sweeping:", "tidying packs:"];

@@ -123,7 +123,8 @@ impl Checkpointer {
         Ok(pause)
     }
 
-    /// Stores a restore point, if one is due. Returns false if there is no earlier state for the point to build on.
+    /// Stores a restore point, if one is due. Returns false if there is no earlier checkpoint or restore point for it
+    /// to build on.
     async fn keep_points_up(&mut self, round: &TieringTaskRound<'_>) -> Result<bool, TieringError> {
         if self.points.is_due(round) {
             trust_own_catalog(round)?;
@@ -211,7 +212,8 @@ impl Checkpointer {
     }
 }
 
-/// Fails unless this member's catalog may be saved: a copy of a wrong catalog must not become the newest state.
+/// Fails if this member's catalog isn't trusted: a copy of a wrong catalog must not become the newest saved state in
+/// the bucket.
 fn trust_own_catalog(round: &TieringTaskRound<'_>) -> Result<(), TieringError> {
     if round.member.has_trusted_catalog()? { Ok(()) } else { round.trust_catalog() }
 }

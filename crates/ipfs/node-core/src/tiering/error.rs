@@ -18,7 +18,7 @@ pub enum TieringError {
          this object was deleted, `blockraft bucket attach` replaces it"
     )]
     Unmarked {
-        /// The key of the marker.
+        /// The key of the marker object, which marks the S3 prefix as this cluster's.
         key: String,
     },
     /// A pack is missing from the bucket, or corrupt.
@@ -42,7 +42,7 @@ pub enum TieringError {
     /// A block doesn't fit on the disk, or within the limit on local bytes.
     #[error("not enough space for the bucket's blocks: free disk space, or raise `local_bytes`")]
     NoSpace,
-    /// The state of the cluster has changed since the work began.
+    /// The cluster's state has changed since the task's round began, so the round's work is out of date.
     #[error("the state of the bucket changed meanwhile")]
     Outdated,
     /// The cluster didn't commit a command, or didn't confirm a read.

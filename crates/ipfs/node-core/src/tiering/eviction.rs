@@ -32,7 +32,8 @@ pub(crate) struct Evictor {
     /// When the last scan of the block store ended, and how long to pause after it. The pause is longer if nothing
     /// could be evicted.
     rest: Option<(Duration, Duration)>,
-    /// The number of blocks in packs at the last check.
+    /// The number of blocks in packs when the eviction task last checked. An increase means that more copies can be
+    /// evicted.
     packed: u64,
 }
 
@@ -71,9 +72,9 @@ impl Evictor {
         {
             let compacted = compact(round, through).await?;
             if compacted < through && tiering_state.is_nearly_full(&round.policy) {
-                // The log still needs some of the chosen copies, and puts are waiting for space, so evict copies of a
-                // higher rank instead. Measure again first, since the puts during the first walk may have been counted
-                // twice.
+                // The log still needs some of the chosen copies, and puts are waiting for disk space, so evict copies
+                // of a higher rank instead. First add up the copies' sizes again, since blocks that were put during the
+                // first listing may have been counted twice.
                 let (present, ranks) = measure(round, compacted).await?;
                 if round.policy.is_crowded_by(present) {
                     rank = ranks.covering(bytes - low).map_or(rank, |(rank, _)| rank);
@@ -131,7 +132,7 @@ async fn compact(round: &TieringTaskRound<'_>, through: LogIndex) -> Result<LogI
     Ok(compacted.min(through))
 }
 
-/// Evicts the copies up to the rank `last` that no entry after `through` needs.
+/// Evicts the local copies whose eviction rank is at most `last`, except those that a log entry after `through` needs.
 async fn evict(round: &TieringTaskRound<'_>, last: EvictionRank, through: LogIndex) -> Result<(), TieringError> {
     let mut after = None;
     let mut presence = PackPresence::default();
@@ -288,7 +289,7 @@ const RANKS_MAX: usize = 4_096;
 
 const RESPONSES_MAX: usize = 1 << 20;
 
-/// A bucket that doesn't respond within this many beats counts as failed.
+/// How long an eviction waits for the bucket to confirm that a pack exists, in beats (100 ms by default).
 const RESPONSE_BEATS: u32 = 30;
 
 /// The maximum number of beats that an eviction waits for a log compaction. A snapshot for another member may retain

@@ -1,4 +1,4 @@
-//! The leader expires old restore points, and removes the catalog chunks that no saved state builds on.
+//! The leader expires old restore points, and removes the catalog chunks that no checkpoint or restore point needs.
 
 use std::collections::BTreeSet;
 
@@ -53,7 +53,8 @@ impl RestorePointExpirer {
     }
 }
 
-/// Expires the points that aren't needed to restore any time from `since` on. Returns the id of the first later point.
+/// Expires the restore points that aren't needed to restore any time from `since` on. Returns the id of the first later
+/// point.
 pub(crate) async fn expire(round: &TieringTaskRound<'_>, since: u64) -> Result<Option<String>, TieringError> {
     let Some(history) = round.tier.history else { return Ok(None) };
     let prefix = round.prefix().await?;

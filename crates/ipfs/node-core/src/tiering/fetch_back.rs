@@ -93,5 +93,6 @@ pub(crate) async fn fetch_pack(
     }
 }
 
-/// The number of copies stored concurrently. Below the data plane's limit for repairs.
+/// The maximum number of fetched blocks that are written to the local store concurrently. It is below the data plane's
+/// limit on concurrent repairs.
 const KEPT_AT_ONCE: usize = 128;

@@ -95,5 +95,5 @@ fn recovered_state(tier: &BucketTier) -> Option<String> {
     Some(manifest::id(tier.checkpoint_time, tier.former.last()?.0))
 }
 
-/// The content of a notice. All its information is in its key.
+/// The content of a notice object. The content is only a filler: all information is in the object's key.
 const NOTICE: &[u8] = b"\n";

@@ -110,9 +110,9 @@ impl TieringTaskRound<'_> {
 /// otherwise every ten minutes by default.
 #[derive(Debug, Default)]
 pub(crate) struct PrefixOwnershipWatcher {
-    /// The failures that the members had reported at the time of the last check.
+    /// The bucket failures that the members had reported when this member last checked who owns the prefix.
     failures: Vec<Label>,
-    /// Whether the cluster was marked as replaced in the last round.
+    /// Whether the catalog marked this cluster as replaced by another cluster when this task last ran.
     saw_record: bool,
 }
 

@@ -24,10 +24,10 @@ pub type TieringCatalog = CatalogReader<Arc<dyn Table>>;
 /// numbers.
 #[async_trait]
 pub trait TieringHost: Send + Sync {
-    /// The catalog.
+    /// Returns a reader of this member's catalog.
     fn rows(&self) -> &TieringCatalog;
 
-    /// The settings, which may change between calls.
+    /// Returns the tiered storage settings, which may change between calls.
     fn policy(&self) -> TieringPolicy;
 
     /// The time since 1970. No block is lost if the clock is wrong.
@@ -129,7 +129,8 @@ pub trait TieringMember: TieringHost {
     /// Streams the [parts](checkpoint_parts) of a consistent catalog view that is no older than this call.
     fn view(&self) -> BoxStream<'static, Result<CheckpointPart, ReadRowError>>;
 
-    /// As [`view`](Self::view), with the [parts of an increment](increment_parts). The default reads all parts at once.
+    /// Like [`view`](Self::view), but streams only the [catalog changes](increment_parts) after log index `since`. The
+    /// default implementation reads all parts at once.
     fn view_since(&self, since: LogIndex) -> BoxStream<'static, Result<CheckpointPart, ReadRowError>> {
         let parts = self.rows().export().map(|export| increment_parts(&export, since).collect());
         Box::pin(stream::iter(parts.unwrap_or_else(|error| vec![Err(error)])))
@@ -152,7 +153,7 @@ pub fn checkpoint_parts<'a>(
     parts(export, export.dump())
 }
 
-/// As [`checkpoint_parts`], with the increment over the state at `since` in place of the dump.
+/// Like [`checkpoint_parts`], but yields only the catalog changes after log index `since` instead of a full dump.
 pub fn increment_parts<'a>(
     export: &'a CatalogExport<'_>,
     since: LogIndex,

@@ -75,7 +75,8 @@ async fn record(
     if offsets.is_empty() || lead > LEAD_MAX {
         return Ok(());
     }
-    // Pack ids are log positions, so the new log has to advance past this pack's id.
+    // Append filler commands until the new cluster's log has passed the inherited pack's id, because pack ids are log
+    // positions.
     for _ in 0..lead {
         host.change(tier, TieringChange::WantCheckpoint).await?;
     }
@@ -95,5 +96,5 @@ async fn record(
 /// The maximum number of pack indexes that are read concurrently.
 const READS_MAX: usize = 16;
 
-/// The maximum number of log entries that are appended to reach the id of a pack.
+/// The maximum number of filler entries that are appended so that the log position passes the id of an inherited pack.
 const LEAD_MAX: u64 = 1 << 24;

@@ -10,13 +10,14 @@ use crate::packs::layout::{MANIFESTS, POINTS};
 #[derive(Debug, Default)]
 pub(crate) struct OrphanTracker {
     first_seen: BTreeMap<String, Duration>,
-    /// The number of adopted epochs whose saved states are known to be deleted.
+    /// The number of adopted epochs whose checkpoints and restore points are known to be deleted from the bucket.
     pub(crate) cleared_epochs: usize,
 }
 
 impl OrphanTracker {
-    /// Records the current orphans, and returns those that have waited for `delay`. `None` while a manifest still waits,
-    /// because it may need any of the others.
+    /// Records the keys of the objects that have no record in the catalog, and returns those that have been in that
+    /// state for `delay`. Returns `None` while a manifest among them isn't due yet, because it may need any of the
+    /// other objects.
     pub(crate) fn due(&mut self, mut keys: Vec<String>, now: Duration, delay: Duration) -> Option<Vec<String>> {
         let first_seen = |key: &String| (key.clone(), self.first_seen.get(key).map_or(now, |time| now.min(*time)));
         self.first_seen = keys.iter().map(first_seen).collect();

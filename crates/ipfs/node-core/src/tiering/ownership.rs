@@ -10,11 +10,12 @@ use crate::tiering::error::TieringError;
 use crate::tiering::host::TieringCatalog;
 use crate::tiering::replacement::ReplacementMarker;
 
-/// The result of a check of the prefix. The errors say what was found, and what to do.
+/// The result of checking whether other clusters use this cluster's S3 prefix. The errors say what was found, and what
+/// to do.
 #[derive(Clone, Debug)]
 pub(crate) enum PrefixOwnership {
     Sole,
-    /// A second cluster may need the objects, so nothing is deleted.
+    /// A second cluster may need the objects in the prefix, so none is deleted.
     Shared(TieringError),
     /// Another cluster or a newer history has replaced this one, so nothing is deleted, saved or evicted.
     Replaced(TieringError),

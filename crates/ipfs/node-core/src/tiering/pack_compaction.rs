@@ -150,7 +150,7 @@ const fn weight(amount: BlockTotals) -> u64 {
     amount.bytes + 80 * amount.blocks
 }
 
-/// A pack counts as small if it is smaller than a full pack divided by this number.
+/// A pack counts as small if its live blocks take less than the size of a full pack divided by this number.
 const SMALL_PART: u64 = 16;
 
 /// Small packs are merged once one page of the pack list has at least this many of them.

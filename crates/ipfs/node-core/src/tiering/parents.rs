@@ -103,7 +103,7 @@ impl ChunkChecker {
         Ok(listing)
     }
 
-    /// Hashes a random sample of the chunks that `states` need.
+    /// Verifies the hashes of a random sample of the catalog chunks that the saved `states` need.
     pub(crate) async fn hash_sample(
         &mut self,
         round: &TieringTaskRound<'_>,

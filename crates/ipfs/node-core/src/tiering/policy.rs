@@ -84,7 +84,7 @@ impl TieringPolicy {
         self.eighths(6).is_some_and(|mark| mark < bytes)
     }
 
-    /// The given number of eighths of the local capacity, in bytes.
+    /// Returns the given number of eighths of `local_bytes`; `None` if local storage is unlimited.
     pub(crate) fn eighths(&self, eighths: u64) -> Option<u64> {
         self.local_bytes.map(|bytes| bytes / 8 * eighths)
     }

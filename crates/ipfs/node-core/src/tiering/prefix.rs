@@ -110,7 +110,8 @@ impl BucketPrefix {
         alone
     }
 
-    /// Removes the marker of a prefix that was never used. A marker that stays does no harm.
+    /// Removes the marker object of a prefix that was never used. Errors are ignored, since a leftover marker does no
+    /// harm.
     pub async fn abandon(self) {
         drop(self.delete_unmarked(&self.marker).await);
     }

@@ -49,7 +49,8 @@ async fn keep(work: &TieringContext, block: Block) {
     }
 }
 
-/// The number of copies stored concurrently: a quarter of the data plane's default limit for repairs.
+/// The maximum number of blocks that are copied back to the local store concurrently: a quarter of the data plane's
+/// default limit on concurrent repairs.
 const KEPT_AT_ONCE: usize = 64;
 
 /// How many beats queued blocks wait for an eviction to free space, before they are dropped from the queue.

@@ -37,7 +37,7 @@ pub trait PackSource: Send + Sync {
 pub enum PackReadCachePolicy {
     /// The read may be served from the cache.
     First,
-    /// The first attempt returned wrong bytes, so the cache is bypassed.
+    /// The first attempt to read the block returned wrong bytes, so this retry bypasses the cache.
     Again,
 }
 

@@ -126,7 +126,8 @@ async fn lacking(round: &TieringTaskRound<'_>, id: CommandPosition) -> Result<u6
     }
 }
 
-/// The disk space that is left free for puts: twice the store's default reserve.
+/// The minimum disk space in bytes that must stay free for puts after evicted blocks are copied back: twice the block
+/// store's default reserve.
 const SPARE_BYTES: u64 = 1 << 30;
 
 const RECOUNT_BEATS: u32 = 600;

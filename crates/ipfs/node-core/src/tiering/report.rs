@@ -65,7 +65,8 @@ impl StatusReporter {
     ) -> Result<PauseBeats, TieringError> {
         let node = round.member.node();
         if round.tier.report_of(node).is_some() {
-            // Keep probing the old prefix, so that a takeover of it still gets a response.
+            // During a move to another bucket, keep probing the old prefix, so that a cluster that tries to take it
+            // over still notices that this one is running.
             self.try_bucket(round, false).await;
             return Ok(1);
         }
@@ -118,7 +119,7 @@ impl StatusReporter {
     }
 }
 
-/// The leader ends a detachment once every member has all blocks.
+/// Finishes detaching the bucket once every member has a local copy of all blocks. Runs on the leader.
 pub(crate) async fn end_detachment(round: &TieringTaskRound<'_>) -> Result<PauseBeats, TieringError> {
     if round.member.members().into_iter().all(|node| round.tier.is_ready(node)) {
         round.change(TieringChange::Detach(round.tier.since)).await?;
@@ -143,7 +144,7 @@ const MOVING: &str = "uploads pause until `blockraft bucket move` succeeds, or `
 /// The number of beats between two checks that the prefix's marker exists: half a minute by default.
 const CHECK_BEATS: u32 = 300;
 
-/// The beats between two probes of a failing bucket.
+/// The interval between two probes of a failing bucket, in beats (100 ms by default).
 const RETRY_BEATS: u32 = 20;
 
 /// The minimum number of beats before a report is committed again only because its failure text has changed.

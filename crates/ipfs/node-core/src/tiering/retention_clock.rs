@@ -40,7 +40,7 @@ impl RetentionClock {
     }
 }
 
-/// A longer time between two readings counts as a clock jump.
+/// The maximum number of seconds between two clock readings. A larger difference counts as a clock jump.
 const STEP_SECONDS_MAX: u64 = 60;
 
 #[cfg(test)]

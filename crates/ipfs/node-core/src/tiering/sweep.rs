@@ -135,7 +135,8 @@ pub(crate) async fn sweep(round: &TieringTaskRound<'_>, cause: SweepReason) -> R
     }
 }
 
-/// Removes the `orphans` among the packs and indexes, and the saved states that have no record.
+/// Removes the `orphans` among the packs and indexes, and the checkpoints and restore points that have no record in the
+/// catalog.
 async fn remove_orphans(
     round: &TieringTaskRound<'_>,
     prefix: &BucketPrefix,

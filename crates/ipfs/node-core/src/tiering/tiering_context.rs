@@ -41,7 +41,7 @@ pub(crate) struct TieringTaskRound<'a> {
 /// How long a task pauses before its next round, in multiples of `TieringPolicy::beat`.
 pub(crate) type PauseBeats = u32;
 
-/// The pause of a task that only polls the catalog.
+/// The pause between two rounds of a task that only polls the catalog, in beats (100 ms by default).
 pub(crate) const IDLE: PauseBeats = 10;
 
 impl TieringContext {
@@ -53,7 +53,8 @@ impl TieringContext {
         let seen = CommandPosition::end_of(found.position.index);
         let policy = member.policy();
         let tier = found.value.filter(|tier| phases.contains(&tier.phase));
-        // The tasks that change packs and checkpoints pause during a move, and in a cluster that was replaced.
+        // The tasks that change packs and checkpoints pause during a move to another bucket, and after another cluster
+        // has replaced this one.
         let pauses = |tier: &BucketTier| tier.is_moving() || self.tiering_state.replaced_in() == Some(tier.id);
         let tier = tier.filter(|tier| !pauses(tier) || phases != [TierPhase::Attached]);
         Ok(tier.map(|tier| TieringTaskRound { work: self, member, host: member, tier, seen, policy }))

@@ -129,8 +129,9 @@ impl TieringState {
         self.has_failed.swap(false, Ordering::Relaxed)
     }
 
-    /// The attachment id in which the cluster was found to be replaced, by a takeover or by a newer history. While that
-    /// attachment lasts, the member should refuse writes, because they can't be saved.
+    /// The id of the bucket attachment in which this cluster was found to be replaced, by another cluster's takeover or
+    /// by a newer history in the bucket. While that bucket stays attached, the member should refuse writes, because
+    /// they can't be saved.
     #[must_use]
     pub fn replaced_in(&self) -> Option<u64> {
         self.ownership.replaced_in()
@@ -184,7 +185,7 @@ impl TieringState {
         core::mem::take(&mut self.suspects.lock())
     }
 
-    /// Sets or clears the failure of a task. Returns whether the task had one.
+    /// Sets or clears the recorded failure of a task. Returns whether a failure was recorded for the task before.
     pub(crate) fn note(&self, task: &'static str, failure: Option<String>) -> bool {
         let mut failures = self.failures.lock();
         match failure {
@@ -194,8 +195,10 @@ impl TieringState {
     }
 }
 
-/// For this many beats after the last pack or eviction, more space is expected to become free.
+/// For this many beats (100 ms by default) after the last pack upload or eviction, more local disk space is expected to
+/// become free.
 const MOVING_BEATS: u32 = 50;
 
-/// The maximum number of suspect packs that are remembered. Later reads, the sweep and the scrub find any others.
+/// The maximum number of possibly damaged packs that are remembered. Later reads, the sweep and the scrub find any
+/// others.
 const SUSPECTS_MAX: usize = 256;

@@ -23,7 +23,7 @@ pub(crate) struct AuditReadState {
     pub(super) ended: Arc<Notify>,
 }
 
-/// Starts audit reads, and cancels the latest one when dropped.
+/// Starts the catalog reads of an audit, and cancels the latest read when dropped.
 pub(super) struct AuditReadStarter {
     pub(super) readings: Arc<AuditReadState>,
     pub(super) rows: CatalogReader<Arc<dyn Table>>,

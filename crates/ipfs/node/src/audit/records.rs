@@ -84,7 +84,8 @@ impl AuditRecords {
         reporters.find(|node| !members.contains(node)).map(|node| self.change(&report_name(node), None::<()>))
     }
 
-    /// Whether there is no alarm, or the alarm names only others and `node` has passed a recount since it was raised.
+    /// Whether the catalog of `node` can be trusted: either there is no alarm, or the alarm lists only other members
+    /// and `node` has passed a recount since it was raised.
     pub(crate) fn trusts(&self, node: NodeId) -> bool {
         match (self.record::<(LogIndex, _)>(AUDIT_ALARM), self.record::<(LogIndex, _)>(&report_name(node))) {
             (Some((raised, CatalogAlarm::Differs(named))), Some((round, AuditFinding::Read { faults, .. }))) => {

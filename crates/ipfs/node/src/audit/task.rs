@@ -49,7 +49,7 @@ pub(crate) fn audit(shared: &Arc<NodeState>, work_token: DiskWorkGuard) -> impl 
 
 struct Auditor {
     started: Instant,
-    /// The number of count underflows that have been logged.
+    /// The number of underflows of the catalog's counters at the time of the last logged error.
     underflows: u64,
     wants_recount: bool,
     /// When this leader last tried to transfer its leadership.

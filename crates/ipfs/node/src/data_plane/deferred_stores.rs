@@ -76,7 +76,8 @@ impl DeferredBlocks {
 /// block.
 const DELAY_MAX: Duration = Duration::from_millis(150);
 
-/// With this many blocks or bytes, the write begins at once: a larger write would hold up the log's syncs.
+/// The number of waiting blocks at which the write begins at once. There is a similar limit in bytes. A larger write
+/// would hold up the log's syncs.
 const FULL_BLOCKS: usize = 512;
 const FULL_BYTES: usize = 1 << 20;
 

@@ -25,7 +25,7 @@ pub(crate) struct QueuedEffects {
     pub(crate) stats: Vec<Multihash>,
     /// Blocks to delete from the store.
     pub(crate) deletes: Vec<Multihash>,
-    /// Puts whose payload is durable on a quorum. Such a put gets no further report.
+    /// Puts whose payload is now durable on a quorum. The data plane emits no further effect for such a put.
     pub(crate) ready: Vec<PutId>,
     pub(crate) others: Vec<ExchangeEffect<VouchedBlock>>,
 }

@@ -151,7 +151,7 @@ impl EffectExecutor {
                     self.scrub.send_modify(|state| state.is_search_due = true);
                 }
             }
-            // The gate passes these effects to the driver itself.
+            // Nothing to do here: the append gate passes these effects directly to the Raft driver.
             ExchangeEffect::GateMoved
             | ExchangeEffect::ProposalReady { .. }
             | ExchangeEffect::ProposalRefused { .. }

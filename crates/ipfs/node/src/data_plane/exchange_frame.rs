@@ -39,7 +39,7 @@ pub(crate) struct BatchedBlock {
 pub(crate) enum BlockDeliveryReason {
     /// A put replicates the blocks before it proposes its log entry.
     Push,
-    /// The receiver has asked for them.
+    /// The receiver has requested the blocks with a fetch.
     Fetched,
 }
 

@@ -34,7 +34,7 @@ pub(crate) struct LogRepair {
     pub(crate) scrub: watch::Sender<ScrubState>,
 }
 
-/// Why no further blocks are repaired until the next start.
+/// Why the repair of the blocks that the log references has ended early. It is not retried until the node's next start.
 #[derive(Debug, Error)]
 enum RepairError {
     /// The node has stopped.
@@ -89,7 +89,7 @@ impl LogRepair {
                 lost.iter().chain(asked.iter().map(|asked| &asked.referenced)).map(|referenced| referenced.named.name);
             self.scrub.send_if_modified(|state| {
                 state.log_lacks = (lost.len() + asked.len() <= COMPARED_MAX).then(|| lacking.collect());
-                // Only health reports read this field, so no watcher needs a notification.
+                // Return false, so that no watcher is notified: only health reports read `log_lacks`.
                 false
             });
             polls.tick().await;

@@ -127,7 +127,7 @@ impl ChunkRequest {
     fn respond_from(self, chunks: &mut SnapshotExportReader<'_>) -> Result<(), ReadRowError> {
         let Self { after, rows_max, payload_bytes_max, reply } = self;
         if let Some(chunk) = chunks.chunk(after, rows_max, payload_bytes_max)? {
-            // The caller may have stopped waiting.
+            // Ignore a failed send: the caller may have stopped waiting for the chunk.
             let _ = reply.send(chunk);
         }
         Ok(())
@@ -148,7 +148,7 @@ pub(crate) async fn import_all(
             let done = perform(&mut importer, job);
             (importer, done, work_token)
         });
-        // The runtime is shutting down.
+        // Waiting for the job fails only if the runtime is shutting down, so stop importing.
         let Ok((lent, done, _disk_work)) = work.await else { return };
         importer = lent;
         match done {

@@ -26,7 +26,7 @@ use crate::write::writer::CommandWriter;
 /// Counts and sizes of the unpinned blocks on one page of the block listing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UnpinnedBlockSummary {
-    /// All unpinned blocks.
+    /// The number and total size of all unpinned blocks on the page, whatever their age.
     pub unpinned: GcPage,
     /// The number of blocks that are old enough for continuous GC.
     pub old_blocks: u64,
@@ -68,7 +68,7 @@ enum GcStage {
 #[derive(Debug, Default)]
 struct GcPause {
     since: Option<Instant>,
-    /// How long the pause had lasted at the last warning.
+    /// How long the GC pause had lasted when the last warning about it was logged.
     warned: Duration,
 }
 
@@ -208,7 +208,7 @@ impl GarbageCollector {
     /// size of the deleted blocks; `None` while an import protects all blocks.
     async fn collect(&self, names: &[Multihash], before: LogIndex) -> Result<Option<(u64, u64)>, WriteError> {
         let mut all = (0, 0);
-        // An empty list still produces a command.
+        // Send one GC command even if there is no block to delete.
         let lists = if names.is_empty() { vec![Names::default()] } else { Names::lists(names).collect() };
         for names in lists {
             match self.writer.run(DagCommand::CollectOlder { names, before }).await?.dag {

@@ -49,13 +49,14 @@ impl Default for GcPolicy {
 pub(crate) struct GcState {
     pub(crate) policy: Mutex<GcPolicy>,
     ages: Mutex<EntryAges>,
-    /// Read indexes, each with an instant before it was requested. Entries after the index are younger than that
-    /// instant.
+    /// Recent read indexes, each with an instant from before it was requested. Log entries after such an index were
+    /// committed after that instant, which limits their age.
     read_indexes: Mutex<VecDeque<(Instant, LogIndex)>>,
     pub(crate) guard: IncompletePinGcGuard,
     /// The pin that paused the last attempt to collect.
     pub(crate) paused_by: Mutex<Option<PinId>>,
-    /// When to search again for references without a pin. The last result is used until then.
+    /// When to search again for references whose target isn't pinned. Until then, the result of the last search is
+    /// used.
     pub(crate) next_reference_search: Mutex<Option<Instant>>,
     pub(crate) begun: Instant,
 }

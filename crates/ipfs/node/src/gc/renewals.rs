@@ -28,7 +28,7 @@ pub(crate) async fn renew_blocks(mut queue: mpsc::Receiver<BlockRenewalRequest>,
             }
         };
         for BlockRenewalRequest { requester, .. } in round.drain(..) {
-            // The client may have stopped waiting.
+            // Ignore a failed send: the client may have stopped waiting for the renewal.
             let _ = requester.send(renewed);
         }
     }

@@ -21,11 +21,11 @@ pub struct GcPage {
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum GcPageError {
-    /// An import is open that may need any block. Try again later.
+    /// GC is paused because an open import may need any block. Try again later.
     #[error("an open import may need any block: garbage collection is paused until the import has ended")]
     Held,
     /// GC is paused while a large pin is still acquiring its blocks, which may have no other protection.
-    /// [`Node::gc_pause`](crate::Node::gc_pause) names the pin.
+    /// [`Node::gc_pause`](crate::Node::gc_pause) identifies the pin.
     #[error("a DAG is being pinned: nothing is collected until the pin is complete, or has stalled for two minutes")]
     Pinning,
     /// A [catalog audit](crate::Node::catalog_audit) has found that the members' catalogs differ or have wrong counts.

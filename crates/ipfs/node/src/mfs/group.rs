@@ -62,7 +62,7 @@ impl MfsCommitter {
         while let Some(first) = inbox.first() {
             let begun = Instant::now();
             let group = CommitGroup { node: self.node.clone(), payer: None, jobs: vec![(first, None)] };
-            // After a panic, the group's callers get an unknown outcome.
+            // If the commit panics, the callers of all changes in the group get an unknown outcome.
             let callers = driven(group.run()).await.unwrap_or(0);
             // Wait briefly for the callers' next changes. Steady writers would otherwise split into two alternating
             // groups, which doubles the number of commits.
@@ -239,7 +239,7 @@ const JOBS_MAX: usize = 32;
 /// A commit takes no further changes once all versions of the changed directories add up to this many bytes.
 const DRAFT_BYTES_MAX: usize = 1 << 20;
 
-/// The maximum number of puts in a commit: a small part of a session's limit.
+/// The maximum number of block puts in one MFS commit: a small fraction of the requests that a session may have open.
 const PUTS_MAX: usize = 512;
 
 /// The maximum number of links in a commit, since they have to fit in one log entry.

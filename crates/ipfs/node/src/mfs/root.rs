@@ -71,7 +71,7 @@ pub enum NodeMfsError {
 }
 
 impl Mfs {
-    /// Refuses changes that replace, alter or remove an entry.
+    /// If `only_adds` is set, makes this handle refuse changes that replace, alter or remove an existing MFS entry.
     #[must_use]
     pub const fn adding_only(mut self, only_adds: bool) -> Self {
         self.only_adds = only_adds;
@@ -161,7 +161,8 @@ impl Mfs {
         };
         match submit(&self.node, edit, self.only_adds, (!self.shares_commits).then_some(blocks)).await {
             JobOutcome::Done(releasing) => {
-                // Wait for the release, so that a GC right after a removal or a replacement finds the garbage.
+                // Wait until the old root's pin is released, so that a GC right after a removal or a replacement can
+                // delete the freed blocks.
                 if let Some(pin) = releasing.filter(|_| may_free) {
                     let _left_to_the_leader = self.node.release_pin(pin, RELEASE_TIME_MAX).await;
                 }
@@ -299,7 +300,7 @@ impl Mfs {
     }
 }
 
-/// Where the next root comes from.
+/// The source of the next MFS root.
 #[derive(Clone, Copy)]
 enum MfsRootSource<'a> {
     Change(&'a Change),

@@ -43,7 +43,7 @@ impl<'a> InMemoryBlockStaging<'a> {
         *self.spent.lock() = (0, 0);
     }
 
-    /// Whether the commit should take no further change.
+    /// Whether so many new blocks or bytes are staged that no further MFS change should be added to this commit.
     pub(crate) fn is_full(&self) -> bool {
         let new = self.new.lock();
         new.len() >= BLOCKS_MAX || new.values().map(|block| block.bytes().len()).sum::<usize>() >= BYTES_MAX

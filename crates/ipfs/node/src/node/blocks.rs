@@ -447,5 +447,6 @@ pub(crate) const fn foreign_outcome() -> WriteError {
     WriteError::Unknown { reason: "the response contains the outcome of a different command" }
 }
 
-/// The maximum number of request ids that one call's puts take at once: a small part of a session's limit.
+/// The maximum number of request ids that one call's puts use at once: a small fraction of the requests that a session
+/// may have open.
 const REQUEST_IDS_MAX: usize = 256;

@@ -361,8 +361,8 @@ impl Node {
         Ok(Box::pin(self.sweep_page(after, page)).await?.value)
     }
 
-    /// Sends an empty GC command. After it, a put protects its block from later GC commands. The call also fails early
-    /// if GC is stopped.
+    /// Sends a GC command that deletes no block. After it, a put protects its block from later GC commands. The call
+    /// also lets the caller fail early if GC is paused.
     async fn collect_nothing(&self) -> Result<(), GcPageError> {
         let position = self.shared.reader.read_aside(CatalogReader::cluster_version).await?.position;
         self.collect_page(None, ValueAtLogPosition { position, value: BlockRowPage { rows: Vec::new(), next: None } })
@@ -462,7 +462,7 @@ async fn keep(writer: CommandWriter, lease: Duration, import: ImportId) {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum UnchargedBytesLevel {
     Tolerated,
-    /// The older garbage should be deleted.
+    /// The owner may still upload, but its older garbage should be deleted.
     High,
     /// The owner may not upload until its garbage is deleted.
     GarbageOverLimit,
@@ -485,10 +485,11 @@ const fn level(quota: u64, waste: BytesOutsideQuota) -> UnchargedBytesLevel {
     }
 }
 
-/// The number of renewals per lease, which leaves time for an election or two.
+/// How many times an open import is renewed per lease period. This leaves time for an election or two before the import
+/// expires.
 const KEPT_PER_LEASE: u32 = 4;
 
-/// Pause after a failed renewal.
+/// The pause before a failed renewal of an import is retried.
 const KEEP_IMPORT_PAUSE: Duration = Duration::from_secs(1);
 
 /// How much garbage an owner may have before some is deleted, in multiples of its quota. A deletion scans all of the

@@ -59,8 +59,8 @@ impl Node {
         }
         let call = InputBatch::Call(Box::new(|exchange| exchange.assume_full(LARGE_BLOCK_BYTES)));
         let _stopped = self.shared.reader.driver.gate(call);
-        // The status lags by a few ticks. Wait for it, so that the first client doesn't see the disk reported as
-        // healthy.
+        // The data plane's status lags by a few ticks. Wait until it shows the full store, so that the first client
+        // doesn't see the disk reported as healthy.
         let mut status = self.shared.exchange.clone();
         let is_reported = async { status.wait_for(|status| status.store != StoreStatus::Working).await.is_ok() };
         let _has_space = timeout(DISK_STALL_TIMEOUT, is_reported).await;
@@ -95,7 +95,7 @@ impl Node {
             return repairs > 0;
         }
         let (reply_sender, reply_receiver) = oneshot::channel();
-        // A stopped driver drops the call, which ends the wait.
+        // Ignore the result: a stopped driver drops the closure and its reply sender, which ends the wait below.
         let _ = reader
             .driver
             .gate(InputBatch::Call(Box::new(move |exchange| drop(reply_sender.send(exchange.under_repair())))));

@@ -196,7 +196,7 @@ impl Node {
             let consistency = Consistency::Confirmed { at_least: position };
             self.shared.reader.look_up(consistency, CatalogReader::cluster_version).await?;
             let mut held = self.unrepairable_of_pin(pin).await?;
-            // An identity placeholder can't be lost: its bytes are in the CID.
+            // Skip the placeholders of identity CIDs: they can't be lost, since their bytes are in the CID.
             held.retain(|dag_node| !PinRoot::any(*dag_node).is_placeholder());
             let lost = self.lost_among(held.iter().map(|dag_node| dag_node.multihash).collect(), PIN_WAIT).await?;
             held.retain(|dag_node| lost.contains(&dag_node.multihash));
@@ -236,7 +236,7 @@ impl Node {
                     }
                     PinMode::Recursive => self.missing_below(root.dag_node()).await?,
                 };
-                // An identity placeholder can't be lost: its bytes are in the CID.
+                // Skip the placeholders of identity CIDs: they can't be lost, since their bytes are in the CID.
                 missing.retain(|it| {
                     self.is_unrepairable(&it.dag_node.multihash) && !PinRoot::any(it.dag_node).is_placeholder()
                 });
@@ -451,7 +451,7 @@ fn preceding(pin: PinId) -> Option<PinId> {
     })
 }
 
-/// How long a look-up waits for another member's copy.
+/// How long a presence check waits for another member to supply a copy of a block that may be lost.
 const STAT_WAIT: Duration = Duration::from_secs(1);
 
 /// How long pinning waits for a peer to supply a lost block. A pin often follows the upload that repairs its blocks,

@@ -146,7 +146,8 @@ impl Node {
         loop {
             match can_remove(&health.observations, removed, applied) {
                 MemberRemovalDecision::Safe => return Ok(()),
-                // A member that is cut off can't see the others' copies, so the client should ask another one.
+                // Without a known leader, this member may be cut off and unable to see the other members' copies, so
+                // the client should ask another member.
                 MemberRemovalDecision::LastCopy(_) | MemberRemovalDecision::Undecided
                     if self.current_leader().is_none() =>
                 {
@@ -229,7 +230,8 @@ impl Node {
                 Err(LeaderTransferRefusal::NotAVoter(node))
             }
             Err(SuccessorIneligibility::NotAVoter) => Err(LeaderTransferRefusal::NotAMember(node)),
-            // A new leader's status has no follower progress for the first few ticks.
+            // Treat a follower without recorded progress as lagging: a new leader's status has none for the first few
+            // ticks.
             _ if !core.progress.contains_key(&node) => Err(LeaderTransferRefusal::Behind(node)),
             fit if fit == Err(SuccessorIneligibility::Silent) || !is_connected(node) => {
                 Err(LeaderTransferRefusal::Down(node))

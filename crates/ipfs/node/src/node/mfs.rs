@@ -23,7 +23,8 @@ impl Node {
         Ok(found.value.map(|target| target.0))
     }
 
-    /// Like [`reference`](Self::reference), but reads the single record without switching threads.
+    /// Like [`reference`](Self::reference), but reads the reference's record on the calling thread instead of the
+    /// blocking pool.
     pub(crate) async fn target_of(
         &self,
         name: &Label,

@@ -110,8 +110,8 @@ impl Node {
                         return Ok(PinProgress::Complete { position });
                     }
                     DagOutcome::PinGoesOn { wanted } => {
-                        // Record the links that the next step needs. Otherwise one step per thousand DAG nodes would be
-                        // wasted, until the pin is stuck again.
+                        // Record the links that the pin's next step needs. Otherwise that step would only find them
+                        // missing, which wastes one step per thousand DAG nodes.
                         let next = self.shared.reader.lacking_next(pin, position.index).await?;
                         self.record_below(unread(&next), Instant::now() + READ_TIME_MAX).await?;
                         wanted
@@ -522,7 +522,8 @@ impl LinkWalk<'_> {
         self.node.shared.rows.unlinked(dag_nodes).map_err(storage)
     }
 
-    /// Ends the walk on an error, and returns the error only if it concerns a wanted DAG node.
+    /// Ends the walk if `result` is an error. Returns the error only if `dag_node` is in `wanted`, the DAG nodes that
+    /// the caller asked for.
     fn check<T>(&mut self, dag_node: DagNodeId, result: Result<Option<T>, PinError>) -> Result<Option<T>, PinError> {
         self.has_failed |= result.is_err();
         result.or_else(|error| if self.wanted.contains(&dag_node) { Err(error) } else { Ok(None) })
@@ -546,14 +547,15 @@ fn recorded_at(dag_node: DagNodeId, linked: Result<Written, RecordLinksError>) -
 /// the pin make progress.
 const READ_TIME_MAX: Duration = Duration::from_secs(3);
 
-/// How long the response waits for the size of a complete pin.
+/// How long the response to a pin request waits for the size of the completed pin to be computed.
 const MEASURE_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// The maximum size of a block whose links are decoded on the async task. Only larger blocks are worth a switch to a
 /// blocking thread.
 const DECODED_HERE_BYTES_MAX: usize = 8 << 10;
 
-/// A batch is full at this many blocks, or this many links. Other writes wait while its entry is applied.
+/// The maximum number of blocks whose links are recorded in one log entry. The number of links is limited too, because
+/// other writes wait while the entry is applied.
 const BATCH_BLOCKS_MAX: usize = 512;
 const BATCH_LINKS_MAX: usize = 10_000;
 

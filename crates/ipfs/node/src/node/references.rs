@@ -350,7 +350,8 @@ impl Node {
 // replicates, compares and backs up such a reference, so times need no new format or cluster version. If that write
 // fails, the change simply has no time.
 impl Node {
-    /// Records the time after a command that changed a reference at `position`, or earlier if the command was a retry.
+    /// Runs after a command that changed a reference, and records the time of the change. The change was made at
+    /// `position`, or earlier if the command was a retry.
     pub(crate) fn record_reference_time(&self, command: RequestCommand, position: Position) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             if let (_, RequestCommand::ChangeReference(change) | RequestCommand::Publish { change, .. }) =
@@ -443,7 +444,8 @@ impl Node {
         self.shared.reader.read_aside(move |rows| find_tenant_version(rows, &name, root)).await
     }
 
-    /// Sets a pin for the move's author, and moves the reference, which turns that pin into the new version.
+    /// Pins the new target on behalf of the command's author, and then moves the reference. The move turns that pin
+    /// into the reference's newest version.
     fn move_with_new_version<'a>(
         &'a self,
         step: &'a ReferenceMove,

@@ -123,7 +123,7 @@ impl Node {
         timeout(RESPONSE_TIMEOUT, response).await.ok()?.ok()
     }
 
-    /// Sets what this node's health reports say about its keys.
+    /// Sets what this node's health reports say about its IPNS keys.
     #[doc(hidden)]
     pub fn report_keys(&self, report: IpnsKeyReport, problems: IpnsKeyProblems) {
         self.shared.swarm.key_request_router.set_report(report, problems);

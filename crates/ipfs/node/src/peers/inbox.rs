@@ -160,7 +160,7 @@ impl PeerInbox {
             }
         } else {
             let said = blocks.iter().map(|packed| (packed.name, bytes_of(packed))).collect();
-            // There is no result if the runtime is shutting down.
+            // The verifier returns `None` if the runtime is shutting down. Drop the transfer then.
             let Some(verified) = self.verifier.verify(said).await else { return };
             for (packed, block) in blocks.iter().zip(verified) {
                 match block {
@@ -195,7 +195,7 @@ impl PeerInbox {
         let length = body.len();
         if let Some(checksum) = checksum.filter(|_| self.keeps_checksums) {
             let receive = move || VouchedBlock::receive(name, body, checksum);
-            // There is no result if the runtime is shutting down.
+            // Check a large block on the blocking pool. That yields no result if the runtime is shutting down.
             let received = if length < OFFLOAD_BYTES_MIN {
                 receive()
             } else {
@@ -210,7 +210,7 @@ impl PeerInbox {
             }
             return;
         }
-        // There is no result if the runtime is shutting down.
+        // The verifier returns `None` if the runtime is shutting down. Drop the transfer then.
         let Some(verified) = self.verifier.verify(vec![(name, body)]).await.and_then(|mut verified| verified.pop())
         else {
             return;

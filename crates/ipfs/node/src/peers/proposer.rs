@@ -22,7 +22,7 @@ use crate::peers::stop_gate::{self, QuorumShutdownGate};
 pub(crate) struct BatchProposer {
     pub(crate) requests: NodeRequests,
     pub(crate) decoded: Arc<DecodedEntryCache>,
-    /// Weak, so that tasks that exit shortly after the node don't keep the catalog open.
+    /// A weak handle to the catalog, so that tasks that exit shortly after the node don't keep the catalog open.
     rows: Weak<TieringCatalog>,
     stop_gate: QuorumShutdownGate,
 }

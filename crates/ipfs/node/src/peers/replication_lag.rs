@@ -61,7 +61,7 @@ fn measure(core: &CoreStatus, state_bytes: u64) -> Option<ReplicationLagInputs> 
 struct ReplicationLagReporter {
     /// Whether the last report said that too few voters are up to date.
     is_reported_short: bool,
-    /// The number of consecutive checks that contradict the last report.
+    /// The number of consecutive lag checks whose result differs from `is_reported_short`.
     looks: u32,
 }
 
@@ -74,7 +74,8 @@ enum QuorumMarginChange {
 impl ReplicationLagReporter {
     fn observe(&mut self, seen: Option<&QuorumSafetyMargin>) -> Option<QuorumMarginChange> {
         let Some(seen) = seen else {
-            // Another member is the leader, or the lag hasn't been measured yet.
+            // Reset the reporter, since there is no lag to report: another member is the leader, or the lag hasn't been
+            // measured yet.
             *self = Self::default();
             return None;
         };

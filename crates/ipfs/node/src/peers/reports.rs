@@ -72,7 +72,8 @@ pub(crate) fn encode(round: u64, report: Option<&MemberReport>) -> Result<Bytes,
     frame::encode(FrameKind::Exchange, &header, Vec::new()).map(frame::Frame::into_contiguous)
 }
 
-/// The maximum number of queued report requests. Each member runs only one round at a time.
+/// The maximum number of queued requests for this node's health report. Each member collects only one set of reports at
+/// a time.
 pub(crate) const REQUESTS_MAX: usize = 64;
 
 #[cfg(test)]

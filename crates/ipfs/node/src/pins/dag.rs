@@ -58,7 +58,7 @@ pub enum PinError {
     Links {
         /// The block, and the codec with which it was to be decoded.
         dag_node: DagNodeId,
-        /// The reason.
+        /// Why the block's links can't be read.
         #[source]
         source: Box<ReadLinksError>,
     },
@@ -92,7 +92,7 @@ pub enum PinError {
     /// The name or the metadata is too long, or uses a reserved key.
     #[error("{reason}")]
     Options {
-        /// The limit that was exceeded.
+        /// A description of the rule that the name or the metadata violates.
         reason: String,
     },
     /// The import that protects an upload's blocks couldn't be opened.

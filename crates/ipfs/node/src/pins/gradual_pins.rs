@@ -25,7 +25,7 @@ pub enum PinProgress {
         /// The log position of the last pinning step.
         position: Position,
     },
-    /// The time limit was reached. The next call, on any node, continues from here.
+    /// The call reached its time limit before the pin was complete. The next call, on any node, continues from here.
     GoesOn {
         /// The number of blocks that have been discovered but aren't pinned yet.
         wanted: u64,
@@ -42,7 +42,7 @@ pub enum ReleaseProgress {
         /// The log position of the last release step.
         position: Position,
     },
-    /// The time limit was reached. The leader releases the remaining blocks.
+    /// The call reached its time limit before all blocks were released. The leader releases the remaining blocks.
     GoesOn {
         /// The log position of the last release step.
         position: Position,

@@ -28,7 +28,7 @@ pub struct PinInfo {
     pub id: Option<PinId>,
     /// The pin's progress, if the pin has an id.
     pub progress: Option<PinProgress>,
-    /// The owner.
+    /// The owner of the pin, if it has one.
     pub owner: Option<Owner>,
     /// When the pin was requested or set, in milliseconds since 1970. Pins from earlier releases may have no time.
     pub created: Option<u64>,
@@ -37,7 +37,7 @@ pub struct PinInfo {
 }
 
 impl PinInfo {
-    /// The keys and values that the user gave.
+    /// Returns the pin's metadata: the keys and values that the user gave.
     pub fn meta(&self) -> impl Iterator<Item = (&str, &str)> {
         let notes = self.notes.as_map().iter().map(|(key, value)| (key.as_str(), value.as_str()));
         notes.filter(|(key, _)| *key != PIN_REQUEST_NOTE)

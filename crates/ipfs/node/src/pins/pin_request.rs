@@ -30,7 +30,7 @@ pub struct PinRequest {
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum PinRequestError {
-    /// The name is reserved.
+    /// The requested pin name is reserved.
     #[error("the name {0} is reserved; use another")]
     NameTaken(Label),
     /// The metadata has the key [`PIN_REQUEST_NOTE`].
@@ -78,7 +78,7 @@ impl PinRequest {
             return Err(PinRequestError::KeyTaken);
         }
         let pin_request = Self { cid, name, meta, milliseconds, fetch: None };
-        // Check that the notes also have space for the id of a replaced pin.
+        // Check that the pin's metadata would still fit if the id of a replaced pin were added to it.
         pin_request.notes(Some(PinId { opened: LogIndex(u64::MAX), number: u32::MAX }))?;
         Ok(pin_request)
     }
@@ -93,7 +93,7 @@ impl PinRequest {
         pin.meta().eq(self.meta.iter().map(|(key, value)| (key.as_str(), value.as_str())))
     }
 
-    /// Whether the pin request has the same metadata as this pin, except perhaps for the expiry.
+    /// Whether this pin request has the same metadata as `pin`, ignoring the expiry.
     pub(crate) fn repeats(&self, pin: &PinInfo) -> bool {
         let counts = |(key, _): &(&str, &str)| *key != Self::EXPIRY_KEY;
         pin.meta().filter(counts).eq(self.meta.iter().map(|(key, value)| (key.as_str(), value.as_str())).filter(counts))

@@ -78,8 +78,8 @@ impl PinSet {
         }
     }
 
-    /// Removes the pin `old` if the pin `new` is complete at that moment. If `new` was requested as a replacement, and
-    /// `old` was requested again since, `old` stays.
+    /// Removes the pin `old` if the pin `new` is complete at that moment. If `new` was requested as a replacement, of
+    /// `old`, and a client has since requested `old` again, `old` is kept.
     ///
     /// # Errors
     /// See [`WriteError`]. The call may be repeated after any error.

@@ -42,7 +42,7 @@ use crate::read_response::{ReadResponse, Written};
 pub struct PinSet {
     pub(crate) node: Node,
     pub(crate) owner: Option<Owner>,
-    /// The expiry of new pins.
+    /// When new pins expire, in milliseconds since 1970.
     pub(crate) expires: Option<u64>,
     /// The creation time of new pins; `None` for the current time.
     pub(crate) time: Option<u64>,
@@ -53,7 +53,8 @@ pub struct PinSet {
 pub enum Pinning {
     /// The pin is set.
     Done(Written),
-    /// The time limit was reached. The links read so far are recorded, and the next call continues from there.
+    /// The call reached its time limit before the pin was set. The links read so far are recorded, and the next call
+    /// continues from there.
     GoesOn {
         /// The log position of the last pinning step.
         position: Position,

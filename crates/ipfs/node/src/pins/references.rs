@@ -14,7 +14,7 @@ pub enum ReferenceError {
     /// The reference doesn't have the expected target. Read it again before retrying.
     #[error("the reference was changed meanwhile, as of {position}")]
     Differs {
-        /// The position of the refused change.
+        /// The log position at which the change was refused.
         position: Position,
     },
     /// The MFS reference can only move to a root that has an MFS pin.

@@ -23,7 +23,7 @@ use crate::runtime;
 
 impl PinSet {
     /// [Submits](Self::submit_pin_request) a pin request. The pin `old` is removed once the new pin is complete, unless
-    /// `old` is requested again.
+    /// a client requests `old` again before then.
     ///
     /// The work continues after the call, and the leader finishes it. If the new pin existed before and lacks blocks,
     /// repeat the call once they are there. The new pin has the owner of the old pin.

@@ -28,7 +28,8 @@ impl BlockReader {
                     self.scrub.send_modify(|scrub| scrub.found_by_read(multihash));
                     Ok(self.inline.get(&multihash))
                 }
-                // Between the two lookups, the block may have moved from the log's memory into the store.
+                // Check the inlined blocks, which are held in memory until they are stored, once more: the block may
+                // have been added there since the first lookup.
                 Some(Ok(Lookup::Absent)) => Ok(self.inline.get(&multihash)),
                 Some(Err(error)) => Err(ReadError::Storage { what: error.to_string() }),
                 None => Err(ReadError::NoCopy { multihash }),
@@ -65,7 +66,8 @@ impl BlockReader {
         matches!(store.is_intact(multihash).await, Ok(true))
     }
 
-    /// See [`Node::has_intact_copies`](crate::Node::has_intact_copies).
+    /// Checks whether this node's copies of the blocks are intact. See
+    /// [`Node::has_intact_copies`](crate::Node::has_intact_copies).
     pub(crate) fn has_intact_copies<'a>(&'a self, multihashes: &'a [Multihash]) -> BoxFuture<'a, bool> {
         Box::pin(async move {
             let Ok(_permit) = self.checks.try_acquire() else { return false };

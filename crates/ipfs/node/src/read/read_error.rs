@@ -13,7 +13,7 @@ pub enum ReadError {
     /// No quorum confirmed in time that the response would be up to date. Retry, on this or another node.
     #[error("no up-to-date response within {within:?}: {reason}")]
     NotConfirmed {
-        /// How long the node tried.
+        /// How long the node tried to confirm the read.
         within: Duration,
         /// Why the last attempt failed.
         reason: &'static str,
@@ -32,13 +32,13 @@ pub enum ReadError {
     Bucket {
         /// The block.
         multihash: Multihash,
-        /// The failure.
+        /// A description of the bucket's failure.
         what: String,
     },
     /// The node's storage failed.
     #[error("this node's storage failed: {what}")]
     Storage {
-        /// The failure.
+        /// A description of the storage failure.
         what: String,
     },
     /// The node is stopping or has stopped.

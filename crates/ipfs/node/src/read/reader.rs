@@ -72,7 +72,7 @@ pub(crate) struct BlockReader {
     /// The clock by which the times in `freshness` are measured.
     pub(crate) uptime: Uptime,
     pub(crate) clock: Arc<ClusterClock>,
-    /// Permits for the blocking pool: see [`scan`](Self::scan).
+    /// Permits that limit the concurrent catalog scans on the blocking pool: see [`scan`](Self::scan).
     pub(crate) scans: Arc<Semaphore>,
     /// Permits for [checks of copies](Self::has_intact_copies), during which a store may hold a whole block in memory.
     pub(crate) checks: Arc<Semaphore>,
@@ -150,15 +150,15 @@ impl BlockReader {
         self.renewed(multihashes, seen, deadline, |row| self.rows.predates_import(row)).await
     }
 
-    /// As [`protected`](Self::protected), for a client that puts the blocks: their age is reset. A block whose put has
-    /// to go through the log is reported as absent.
+    /// Like [`protected`](Self::protected), but for a client that puts blocks that already exist, so their age for GC
+    /// is reset. A block whose put has to go through the log is reported as absent.
     pub(crate) async fn put_again(
         &self,
         multihashes: &[Multihash],
         seen: ValueAtLogPosition<Vec<Option<BlockRecord>>>,
         deadline: Instant,
     ) -> Result<ValueAtLogPosition<Vec<Option<BlockRecord>>>, ReadError> {
-        // Before the cluster's first GC by age, no block has an age.
+        // Block ages matter only once the cluster has run its first GC by age. Before that, no block counts as old.
         let old_through = self.rows.collects_since().map(|_| self.gc.old_through());
         let is_old = |row: &BlockRecord| old_through.is_some_and(|old| row.created.index <= old);
         let mut seen =
@@ -205,7 +205,7 @@ impl BlockReader {
         self.rows_of(multihashes, deadline).await
     }
 
-    /// As [`protected`](Self::protected), for one block.
+    /// Protects one block from GC, as [`protected`](Self::protected) does for several.
     async fn protected_one(
         &self,
         multihash: Multihash,
@@ -348,7 +348,7 @@ impl BlockReader {
         self.rows.seems_visible(multihash)
     }
 
-    /// As [`sees`](Self::sees), for each of the blocks.
+    /// Returns for each block whether this replica's catalog has it, like [`sees`](Self::sees).
     pub(crate) fn sees_each(&self, multihashes: &[Multihash]) -> Vec<bool> {
         if multihashes.len() >= LOOKED_UP_TOGETHER_MIN
             && let Ok(rows) = self.rows.visible_many(multihashes)

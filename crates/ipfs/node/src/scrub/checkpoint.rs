@@ -6,7 +6,8 @@ use std::collections::BTreeSet;
 
 use blockraft_blocks::Multihash;
 
-/// The position of the scrub, the time of the last full pass, and the blocks that wait for a repair.
+/// The scrub state that survives a restart: the cursor of the current pass, the time of the last full pass, and the
+/// blocks that wait for a repair.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ScrubCheckpoint {
     pub(crate) pass: Option<ScrubPass>,

@@ -152,7 +152,8 @@ impl ScrubState {
         health.scrub_blocks = kept.pass.map(|pass| pass.checked);
     }
 
-    /// The blocks for which no peer has sent a good copy so far, including those beyond the stored list.
+    /// Returns the blocks for which no peer has sent a good copy so far, including those that don't fit into the
+    /// checkpoint's list.
     pub(crate) fn unrepairable(&self) -> impl Iterator<Item = &Multihash> {
         self.kept.unrepairable.iter().chain(self.unlisted.iter().flatten())
     }
@@ -285,7 +286,8 @@ impl ScrubState {
         }
     }
 
-    /// As [`record_if_capacity`](Self::record_if_capacity), with a warning.
+    /// Queues a damaged copy that a read has found, like [`record_if_capacity`](Self::record_if_capacity), and logs a
+    /// rate-limited warning.
     pub(crate) fn found_by_read(&mut self, multihash: Multihash) {
         if self.read_warnings.allows(now()) {
             warn!(%multihash, "read_damaged_copy");

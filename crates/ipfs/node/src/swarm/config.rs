@@ -14,7 +14,7 @@ use blockraft_blocks::Multihash;
 pub struct SwarmConfig {
     /// The directory for keys and remembered peers. The swarm creates it.
     pub folder: PathBuf,
-    /// Whether pins fetch missing blocks.
+    /// Whether pins fetch their missing blocks from the IPFS network.
     pub fetch: bool,
     /// How long a fetch may go without progress before it fails.
     pub fetch_timeout: Duration,

@@ -94,8 +94,9 @@ impl RunningFetch<'_> {
                     // Only unavailable blocks are left, so ask the pin for more work. Only the pin knows about links
                     // that the traversal forgot, or that are below blocks that were already present.
                     if under_way.len() <= lacking && frontier.is_empty() && linking.is_empty() {
-                        // The fetch's watchdog and the leader also advance the pin, and may have found more missing
-                        // blocks.
+                        // Advance the pin if this traversal has made progress. Otherwise reuse the pin's last list of
+                        // missing blocks: the fetch's watchdog and the leader also advance the pin, and may have found
+                        // more.
                         frontier = if has_news { self.advance().await? } else { self.progress.lock().missing.clone() };
                         has_news &= frontier.is_empty();
                     }
@@ -203,12 +204,14 @@ struct ReceivedBlock {
     links: Option<DagLinks>,
 }
 
-/// The maximum number of blocks that a fetch requests and stores at once, and their approximate total size.
+/// The maximum number of blocks that a fetch requests and stores at once. `WINDOW_BYTES` limits their approximate total
+/// size.
 const WINDOW_MAX: usize = 256;
 
 const WINDOW_BYTES: usize = 32 << 20;
 
-/// The maximum number of blocks that a fetch waits for outside its window, because no peer seems to have them.
+/// The maximum number of requested blocks that no peer seems to have, and that a fetch keeps waiting for in addition to
+/// its normal window of requests.
 const LACKING_MAX: usize = 1_024;
 
 const MISSING_POLL_PERIOD: Duration = Duration::from_millis(250);
@@ -216,10 +219,10 @@ const MISSING_POLL_PERIOD: Duration = Duration::from_millis(250);
 /// The maximum number of block batches that one fetch writes concurrently.
 const WRITES_MAX: usize = 3;
 
-/// The expected length of a block before any has arrived.
+/// The block length in bytes that a fetch assumes when it sizes its request window, until the first block has arrived.
 const FIRST_LENGTH: usize = 1 << 20;
 
-/// The maximum number of links that a traversal remembers.
+/// The maximum number of links that a DAG traversal keeps queued for fetching.
 const FRONTIER_MAX: usize = 4_096;
 
 /// How often a fetch checks whether somebody has uploaded a block that it waits for.

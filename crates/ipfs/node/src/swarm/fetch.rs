@@ -44,14 +44,14 @@ pub(super) enum FetchOutcome {
     /// The pin was removed.
     Gone,
     Failed(String),
-    /// Another member has taken over the job, or this node can't work on it.
+    /// Another member has taken over the fetch, or this node can't work on it.
     Interrupted,
 }
 
 pub(super) struct FetchProgress {
     /// When a block was last stored, or the pin last advanced.
     pub(super) at: Instant,
-    /// The time and reason of the last cluster failure since that progress.
+    /// The time and reason of the last failed cluster read or write since `at`.
     pub(super) obstacle: Option<(Instant, String)>,
     is_stuck: bool,
     /// Whether blocks were stored since the watchdog last advanced the pin.

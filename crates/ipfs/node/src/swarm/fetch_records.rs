@@ -74,7 +74,7 @@ impl UnfinishedFetch {
             .collect()
     }
 
-    /// Ends the job as failed. The reason is recorded before the job is deleted.
+    /// Ends the pin's fetch as failed. The reason is recorded before the fetch's record is deleted.
     pub(super) async fn fail(&self, node: &Node, pin: PinId, reason: &str, asked: &[String]) {
         let Ok(notes) = FetchNotes::read(node, pin, Consistency::Linearizable).await else { return };
         if notes.set_lines(node, FetchTextNoteKind::Asked, asked).await.is_ok()
@@ -124,7 +124,8 @@ impl FetchNotes {
         self.lines(text).iter().eq(lines.iter().take(LINES_MAX).map(|line| beginning(line)))
     }
 
-    /// Adds origins, and drops earlier ones if the limit requires it.
+    /// Adds origins (addresses to fetch from) to the fetch, and drops earlier ones if there would be more than
+    /// `ORIGINS_MAX`.
     pub(super) async fn add_origins(&self, node: &Node, origins: &[String]) -> Result<(), ReferenceError> {
         let earlier = self.origins();
         let all = origins.iter().chain(earlier.iter().filter(|origin| !origins.contains(origin))).take(ORIGINS_MAX);
@@ -222,7 +223,8 @@ const ORIGIN: &str = "origin/";
 /// The maximum number of origins per fetch, which is as many as the Pinning Service API allows.
 pub(super) const ORIGINS_MAX: usize = 20;
 
-/// The maximum length of an origin. The rest of a label is needed for the prefix and the pin id.
+/// The maximum length of an origin address, in bytes. The address is part of a reference name, which also needs space
+/// for the prefix and the pin id.
 pub(super) const ORIGIN_BYTES_MAX: usize = 190;
 
 /// The maximum number of lines in a text note. Line numbers have one digit, so that the note names sort correctly.

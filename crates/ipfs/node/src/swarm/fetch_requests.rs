@@ -93,7 +93,8 @@ impl FetchRequest {
         Ok(self)
     }
 
-    /// The origins beyond the limit of a fetch, in [usable](crate::swarm::Swarm::usable_origin) form.
+    /// Returns the origins that were left out because a fetch accepts only a limited number, in
+    /// [usable](crate::swarm::Swarm::usable_origin) form.
     #[must_use]
     pub fn surplus_origins(&self) -> &[String] {
         &self.surplus

@@ -21,7 +21,7 @@ use crate::data_plane::exchange_frame::{KEY_MARK, without_bodies};
 pub(crate) struct KeyRequestRouter {
     /// The queue through which the node's swarm receives key requests.
     server: Mutex<Option<mpsc::Sender<(KeyRequestSender, KeyRequest)>>>,
-    /// The open requests of this node, by peer and number.
+    /// This node's key requests that await a response, by peer and request number.
     waiting: Mutex<BTreeMap<(NodeId, u64), oneshot::Sender<KeyResponse>>>,
     /// The swarm's latest report on this node's IPNS keys.
     report: Mutex<Option<(IpnsKeyReport, IpnsKeyProblems)>>,

@@ -14,7 +14,7 @@ use crate::swarm::fetch_records::{UnfinishedFetch, beat_label};
 #[derive(Debug)]
 pub(super) struct StalledFetchDetector {
     time: Duration,
-    /// The applied index at each recent check.
+    /// The time of each recent check for stalled fetches, with the last applied log index at that time.
     applied: VecDeque<(Instant, LogIndex)>,
     after: Option<Label>,
 }

@@ -20,7 +20,8 @@ pub trait Swarm: Debug + Send + Sync + 'static {
     /// The connected peers.
     fn peers(&self) -> Vec<SwarmPeer>;
 
-    /// Dials an address with a peer id, and returns the id. Fetches ask the peer while the connection lasts.
+    /// Dials a multiaddress that includes a peer id, and returns that id. Fetches ask this peer for blocks while the
+    /// connection lasts.
     async fn connect(&self, address: &str) -> Result<String, SwarmError>;
 
     /// Closes the connections to the peer of an address, and returns the peer's id.
@@ -29,16 +30,18 @@ pub trait Swarm: Debug + Send + Sync + 'static {
     /// Whether this block is currently served to peers.
     async fn shares(&self, name: Multihash) -> bool;
 
-    /// The part of an origin that a fetch can use: the address, or the peer id alone if the address can't be dialled.
+    /// Returns the part of an origin (the multiaddress of a peer to fetch from) that a fetch can use: the address, or
+    /// the peer id alone if the address can't be dialled.
     ///
     /// # Errors
-    /// The text is no multiaddress with a peer id.
+    /// `origin` isn't a multiaddress with a peer id.
     fn usable_origin(&self, origin: &str) -> Result<String, SwarmError>;
 
     /// The block source for one fetch of the DAG below `root`.
     fn source(&self, root: &Cid) -> Box<dyn BlockSource>;
 
-    /// This node's keys, and the published keys that the node lacks. `self` is the key of the node's peer id.
+    /// Lists this node's IPNS keys, and the published keys that the node lacks. The key named `self` is the key of the
+    /// node's peer id.
     async fn keys(&self) -> Result<Vec<SwarmKey>, SwarmError>;
 
     /// Stores a private key on this node. `key` is in the format of `ipfs key export`; if it is `None`, a new Ed25519
@@ -57,7 +60,7 @@ pub trait Swarm: Debug + Send + Sync + 'static {
         Err(SwarmErrorKind::Off.because("this swarm can't change its peer id"))
     }
 
-    /// The private key, in the form of `ipfs key export`.
+    /// Returns the private IPNS key called `name`, in the format of `ipfs key export`.
     async fn export_key(&self, name: &str) -> Result<Vec<u8>, SwarmError>;
 
     /// Deletes a key from this node. The key must not be published.
@@ -74,7 +77,7 @@ pub trait Swarm: Debug + Send + Sync + 'static {
     /// After [`SwarmErrorKind::Unreachable`] the reference is published, and the record follows later.
     async fn publish(&self, key: &str, reference: &str, publishing: Publishing) -> Result<SwarmKey, SwarmError>;
 
-    /// Stops publishing under a key. The last record stays in the DHT until it expires.
+    /// Stops publishing IPNS records under `key`. The last record stays in the DHT until it expires.
     async fn unpublish(&self, key: &str) -> Result<SwarmKey, SwarmError>;
 
     /// Follows an IPNS name or a DNSLink domain, without `/ipns/`, to a path under `/ipfs/`. The cluster's own names
@@ -96,13 +99,13 @@ pub trait Swarm: Debug + Send + Sync + 'static {
 /// Finds the blocks of one fetch.
 #[async_trait]
 pub trait BlockSource: Debug + Send + Sync {
-    /// Adds [origins](Swarm::usable_origin) to ask. Known origins change nothing.
+    /// Adds [origins](Swarm::usable_origin): peers to ask for blocks. An origin that was already added is ignored.
     fn add_origins(&self, origins: &[String]);
 
     /// Keeps requesting the block until some source sends it. Many calls may run at once.
     async fn get(&self, cid: &Cid) -> FetchedBlock;
 
-    /// The sources that were asked for a block that hasn't arrived, each with its response.
+    /// Describes, for a block that hasn't arrived yet, each source that was asked for it and how that source responded.
     fn asked(&self) -> Vec<String>;
 
     /// The number of running calls of [`get`](Self::get) whose block nobody seems to have.
@@ -110,7 +113,7 @@ pub trait BlockSource: Debug + Send + Sync {
         0
     }
 
-    /// The block that [`asked`](Self::asked) is about, if the source knows.
+    /// The missing block whose requests [`asked`](Self::asked) describes, if known.
     fn sought(&self) -> Option<Cid> {
         None
     }
@@ -125,7 +128,8 @@ pub struct FetchedBlock {
 }
 
 impl FetchedBlock {
-    /// `reservation` is dropped once the block is stored, so that a source can limit the bytes in memory.
+    /// Wraps a fetched block. `reservation` is dropped once the block is stored, so that a source can limit the bytes
+    /// in memory.
     pub fn new(block: Block, reservation: impl Any + Send + Sync) -> Self {
         Self { block, _reservation: Box::new(reservation) }
     }
@@ -135,9 +139,10 @@ impl FetchedBlock {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Publishing {
-    /// How long a record is valid; 48 hours by default.
+    /// How long a published IPNS record is valid; 48 hours by default.
     pub lifetime: Duration,
-    /// How long readers may cache a record; 5 minutes by default. A longer TTL than the lifetime is cut to that.
+    /// How long resolvers may cache an IPNS record; 5 minutes by default. A TTL longer than `lifetime` is reduced to
+    /// `lifetime`.
     pub ttl: Duration,
     /// The minimum sequence number of the record; by default the Unix time in microseconds.
     pub sequence: Option<u64>,
@@ -158,7 +163,8 @@ impl Publishing {
     /// Checks the options.
     ///
     /// # Errors
-    /// The lifetime is below a minute, a time is over ten years, or the sequence number is too high to be incremented.
+    /// The lifetime is below a minute, a duration is over ten years, or the sequence number is too high to be
+    /// incremented.
     pub fn check(&self) -> Result<(), SwarmError> {
         if self.sequence.is_some_and(|sequence| sequence > 1 << 62) {
             return Err(SwarmErrorKind::Invalid.because("the sequence number of an IPNS record must be at most 2^62"));
@@ -185,14 +191,14 @@ impl Default for Publishing {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ResolvedIpnsName {
-    /// `/ipfs/CID`, possibly followed by a path.
+    /// The path that the name resolves to: `/ipfs/CID`, possibly followed by a subpath.
     pub path: String,
-    /// How long the value may be cached.
+    /// How long the resolved path may be cached.
     pub ttl: Duration,
 }
 
 impl ResolvedIpnsName {
-    /// A value that may be cached for `ttl`.
+    /// Creates the result of a name resolution: `path`, which may be cached for `ttl`.
     #[must_use]
     pub const fn new(path: String, ttl: Duration) -> Self {
         Self { path, ttl }
@@ -220,7 +226,7 @@ pub enum SwarmErrorKind {
     Invalid,
     /// The node's settings don't allow the request.
     Off,
-    /// The key, reference or name wasn't found.
+    /// The IPNS key, the reference or the name to resolve wasn't found.
     Absent,
     /// No peer responded. A later attempt may succeed.
     Unreachable,

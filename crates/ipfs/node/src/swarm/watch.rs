@@ -1,4 +1,5 @@
-//! The watchdog of a fetch: advances the pin, reports a stall, and ends a fetch that must not continue.
+//! The watchdog of a pin's fetch: pins the blocks that have arrived, reports a stall, and ends a fetch that must not
+//! continue.
 
 use core::time::Duration;
 
@@ -12,7 +13,8 @@ use crate::swarm::fetch::{FetchOutcome, RunningFetch, usual};
 use crate::swarm::fetch_records::{FetchNotes, FetchTextNoteKind, UnfinishedFetch};
 
 impl RunningFetch<'_> {
-    /// Advances the pin during a long traversal, reports a stall, and ends the fetch on a timeout or a denied root.
+    /// Runs alongside the DAG traversal: periodically pins the blocks that have arrived, reports a stall, and ends the
+    /// fetch if it times out or its root is on a denylist.
     pub(super) async fn watch(&self) -> FetchOutcome {
         let mut held = None;
         let mut reported = None;
@@ -51,7 +53,7 @@ impl RunningFetch<'_> {
         }
     }
 
-    /// Ends the fetch if another member has taken over the job. A repeated request restarts the timeout.
+    /// Ends the fetch if another member has taken over the job. If the fetch was requested again, restarts its timeout.
     async fn follow_job(&self) -> Result<(), FetchOutcome> {
         let Ok(job) = UnfinishedFetch::read(self.node, self.pin, Consistency::Local).await else { return Ok(()) };
         let job = job.filter(|job| job.node == self.node.shared.identity.node).ok_or(FetchOutcome::Interrupted)?;
@@ -81,8 +83,8 @@ impl RunningFetch<'_> {
         Ok(())
     }
 
-    /// Picks up new origins, and records changed status lines. Each report is a replicated write, so reports are
-    /// rate-limited.
+    /// Passes newly added origins to the block source, and stores the fetch's status `lines` if they have changed.
+    /// Storing them is a replicated write, so it is rate-limited.
     async fn report(&self, lines: &[String], reported: &mut Option<Instant>) {
         let Ok(notes) = FetchNotes::read(self.node, self.pin, Consistency::Local).await else { return };
         self.source.add_origins(&notes.origins());

@@ -40,7 +40,7 @@ pub(crate) struct Bucket {
     /// response.
     pub(crate) called_at: tokio::sync::Mutex<Option<Instant>>,
     opened: Mutex<Option<OpenedBucket>>,
-    /// Held while the prefix is opened: concurrent callers share the result.
+    /// Locked while the cluster's prefix in the bucket is being opened, so that concurrent callers share one attempt.
     opening: tokio::sync::Mutex<()>,
 }
 
@@ -72,7 +72,7 @@ impl Bucket {
         *self.opened.lock() = None;
     }
 
-    /// Waits briefly after the start, so that the program that runs the node can set the opener.
+    /// Waits briefly after the node's start, so that the application has time to set the `BucketOpener`.
     pub(crate) async fn await_opener(&self) {
         drop(timeout(OPENER_TIMEOUT, runtime::ordered(self.opener.subscribe().wait_for(Option::is_some))).await);
     }
@@ -156,7 +156,8 @@ impl Bucket {
 /// The minimum time between two attempts to open the bucket, in beats (`TieringPolicy::beat`).
 const REOPEN_BEATS: u32 = 5;
 
-/// The maximum number of repairs for cold reads: by default, a quarter of the data plane's repair slots.
+/// The maximum number of concurrent repairs started by failed reads from the bucket. It is a quarter of the data
+/// plane's default number of repair slots.
 const REPAIRS_MAX: usize = 64;
 
 const OPENER_TIMEOUT: Duration = Duration::from_secs(5);

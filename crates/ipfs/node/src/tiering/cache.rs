@@ -102,7 +102,7 @@ impl BucketReadCache {
         Ok((bytes, is_known || is_shared))
     }
 
-    /// Drops a block from the cache, and reads it again with a separate request.
+    /// Drops a block from the cache, and reads it from the bucket again in a request of its own.
     pub(crate) async fn read_anew(
         &self,
         prefix: &BucketPrefix,
@@ -299,7 +299,8 @@ const AHEAD_KIB_MAX: usize = 48 << 10;
 
 const IN_FLIGHT_KIB_MAX: u64 = 48 << 10;
 
-/// The minimum budget that a request takes, which limits the requests in flight to 96.
+/// The minimum number of KiB that a bucket request is charged against `IN_FLIGHT_KIB_MAX`. It limits the requests in
+/// flight to 96.
 const REQUEST_KIB_MIN: u64 = 512;
 
 /// The maximum size of one range request to the bucket: 8 MiB of blocks, plus their headers.

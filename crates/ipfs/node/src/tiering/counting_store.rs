@@ -42,7 +42,8 @@ impl ObjectStore for RequestCountingStore {
         self.get_watched(key, range, &|_| ()).await
     }
 
-    /// Counts the bytes as they arrive, because waiting clients treat them as progress.
+    /// Reads a range of an object, and counts the bytes as they arrive rather than at the end, because waiting clients
+    /// treat them as progress.
     async fn get_watched(
         &self,
         key: &str,

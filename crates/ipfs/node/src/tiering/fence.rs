@@ -25,7 +25,7 @@ pub(crate) struct BucketFence {
     rows: Weak<TieringCatalog>,
     /// See [`starts_with_bucket`].
     starts_with_bucket: bool,
-    /// The end of the wait for the first check of the bucket.
+    /// When callers stop waiting for the node's first check of the bucket. Set by the first caller that waits.
     deadline: OnceLock<Instant>,
     /// How long a write waits for the node to catch up.
     request_timeout: Duration,

@@ -49,7 +49,7 @@ impl BlockReader {
 /// hours after an outage.
 const RELIEF_BYTES: u64 = 64 << 20;
 
-/// The longest wait of a put, in case the object store neither responds nor fails.
+/// The maximum time that a put waits for local space to be freed, in case the object store neither responds nor fails.
 const WAIT_MAX: Duration = Duration::from_secs(3_600);
 
 const PAUSE_MIN: Duration = Duration::from_millis(20);

@@ -34,10 +34,12 @@ pub(crate) async fn record_stop(writer: &CommandWriter, reader: &BlockReader, ti
     }
 }
 
-/// Withdraws the stop notice of an earlier run, which may appear in the catalog only later. Never returns.
+/// Withdraws the stop notice that this node recorded before its restart. Never returns, because the notice may appear
+/// in the local catalog only later.
 pub(crate) async fn record_return(writer: CommandWriter, reader: BlockReader, proposer: Arc<BatchProposer>) {
     loop {
-        // Refresh the stop gate: a follower proposes nothing, so its gate would keep the time of an earlier stop.
+        // Called only to refresh the shutdown gate. Proposals normally do that, but a follower proposes nothing, so its
+        // gate would keep the time of an earlier stop.
         drop(proposer.refusal_before_stop());
         let history = history(&reader.rows);
         if history.is_some_and(|it| it.is_stopping(reader.driver.node())) && !writer.is_admission_closed() {

@@ -19,7 +19,7 @@ pub(crate) struct PutTimer {
     /// The time to hash the blocks of a request, including the wait for a thread. Not part of `put`, which starts
     /// afterwards.
     pub(crate) hash: StageHistogram,
-    /// The wait for a write permit, caused by backpressure.
+    /// The time that a put waits for a write permit under backpressure.
     pub(crate) permit_wait: StageHistogram,
     /// The time until a majority has the bytes on disk, for a block that isn't inlined.
     pub(crate) copies: StageHistogram,
@@ -27,13 +27,13 @@ pub(crate) struct PutTimer {
     pub(crate) entry: StageHistogram,
     /// The total time of a put.
     pub(crate) put: StageHistogram,
-    /// A synced write of blocks to the node's store.
+    /// The duration of a synced write of blocks to the node's block store.
     pub(crate) block_write: StageHistogram,
-    /// A synced write to the node's log.
+    /// The duration of a synced write to the node's Raft log.
     pub(crate) log_write: StageHistogram,
 }
 
-/// A latency histogram of one stage.
+/// A latency histogram for one stage of a put.
 #[derive(Debug)]
 pub(crate) struct StageHistogram([AtomicU64; Histogram::STEPS]);
 

@@ -29,7 +29,8 @@ impl PeerRoundTrip {
         })
     }
 
-    /// As [`is_short`](Self::is_short). Calls `round_trip` if a measurement is due.
+    /// As [`is_short`](Self::is_short), but calls `round_trip` for the current round-trip time when the cached result
+    /// has expired.
     pub(crate) fn is_short_with(&self, round_trip: impl FnOnce() -> Option<Duration>) -> bool {
         let mut last = self.last.lock();
         let was_short = match *last {
@@ -50,7 +51,7 @@ const NEAR: Duration = Duration::from_millis(3);
 /// too.
 const FAR: Duration = Duration::from_millis(20);
 
-/// The time between two measurements.
+/// The minimum time between two measurements of the round-trip time to the peers.
 const INTERVAL: Duration = Duration::from_millis(100);
 
 #[cfg(test)]

@@ -14,7 +14,7 @@ use tracing::trace;
 use crate::runtime;
 use crate::write::round_trip::PeerRoundTrip;
 
-/// Gathers the writes of the next round.
+/// Delays writes so that they start together, in batches called rounds.
 #[derive(Debug)]
 pub(crate) struct WriteRoundPacer {
     peer_round_trip: PeerRoundTrip,
@@ -87,7 +87,7 @@ impl WriteRoundPacer {
         (!gathered.is_empty()).then_some(())
     }
 
-    /// Begins a round with `writes` writes.
+    /// Starts a round (a batch of writes that run together) of `writes` writes.
     pub(crate) fn begin(&mut self, writes: usize) -> WriteRoundGuard {
         let writes = writes * self.load_factor;
         let writes = self.decide(|schedule, now| schedule.begin(now, writes));
@@ -155,7 +155,7 @@ impl WriteRounds {
 /// The maximum number of times that a due round yields, so that other tasks can add writes to it.
 const YIELDS_MAX: usize = 4;
 
-/// The maximum number of items in a round.
+/// The maximum number of queued items that are gathered into one round of writes.
 const ITEMS_MAX: usize = 1_024;
 
 #[cfg(test)]

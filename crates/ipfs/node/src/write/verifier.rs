@@ -21,9 +21,9 @@ use crate::write::put_timer::PutTimer;
 /// Bytes, with the multihash claimed by their sender.
 pub(crate) type ClaimedBlock = (Multihash, Bytes);
 
-/// Checks bytes against their multihashes.
+/// Verifies that the bytes of blocks match their multihashes.
 ///
-/// Clones share the work.
+/// Clones share one queue and its hashing threads.
 #[derive(Clone, Debug)]
 pub struct HashVerifier {
     shared: Arc<VerifierState>,
@@ -42,7 +42,7 @@ struct VerifierState {
 struct VerifyQueue {
     waiting: VecDeque<VerifyRequest>,
     threads: usize,
-    /// When the last request arrived that wasn't quick to hash.
+    /// The arrival time of the most recent request that wasn't quick to hash.
     asked_at: Option<Instant>,
 }
 
@@ -181,7 +181,7 @@ const OFFLOAD_IN_HARDWARE_BYTES_MIN: usize = 272 << 10;
 const ISOLATED_PAUSE: Duration = Duration::from_millis(1);
 const ISOLATED_BYTES_MAX: usize = 32 << 10;
 
-/// The maximum number of blocks in a group: twice the lanes of the widest SIMD vectors.
+/// The maximum number of blocks that are hashed together: twice the number of lanes of the widest SIMD vectors.
 const GROUP_BLOCKS_MAX: usize = 32;
 
 #[cfg(test)]

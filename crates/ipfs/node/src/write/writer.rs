@@ -60,7 +60,7 @@ use crate::write::writer::version_raise::raise_version;
 /// A command waiting for the next batch.
 pub(crate) type QueuedWrite = write_batch::QueuedCommand<CommandCaller>;
 
-/// The caller of a command.
+/// The client that waits for the outcome of a queued command.
 #[derive(Debug)]
 pub(crate) struct CommandCaller {
     outcome: oneshot::Sender<CommandOutcome>,
@@ -92,7 +92,7 @@ pub(crate) struct CommandWriter {
     next_put: Arc<AtomicU64>,
     put_bytes: Arc<Semaphore>,
     puts: Arc<Semaphore>,
-    /// Cancelled once writes are refused.
+    /// Cancelled when the writer is closed and refuses all further writes.
     pub(crate) closing: CancellationToken,
     /// The instant from which `MonotonicTime` values are measured.
     started: Instant,
@@ -106,7 +106,7 @@ pub(crate) struct CommandWriter {
     pub(crate) recent_leaves: Arc<RecentLeaves>,
 }
 
-/// A block to be put, with the reader to look it up.
+/// A block to be put, and the reader used to check whether the node already has it.
 #[derive(Clone, Copy, Debug)]
 struct PutRequest<'a> {
     block: &'a Block,
@@ -115,7 +115,8 @@ struct PutRequest<'a> {
     queued: Option<&'a Notify>,
 }
 
-/// A slot among the writes in flight, and a byte budget for the block.
+/// Permission for a write to proceed: one of the limited slots for writes in flight, and the block's share of the limit
+/// on bytes in flight.
 struct WritePermit<'a> {
     _permit: SemaphorePermit<'a>,
     _bytes: Option<SemaphorePermit<'a>>,
@@ -227,12 +228,12 @@ impl CommandWriter {
         Ok((settled.into(), number))
     }
 
-    /// Carries out any command without session or payload.
+    /// Executes a command that has no payload, outside any client session.
     pub(crate) async fn run(&self, command: impl Into<AnyCommand>) -> Result<CompletedWrite, WriteError> {
         self.run_in(None, command.into()).await
     }
 
-    /// Carries out any command without payload.
+    /// Executes a command that has no payload. With a `request_id`, it runs in that client session.
     pub(crate) async fn run_in(
         &self,
         request_id: Option<RequestId>,
@@ -273,7 +274,7 @@ impl CommandWriter {
         self.puts.is_closed()
     }
 
-    /// Waits until writes are refused.
+    /// Waits until the writer is closed and refuses all further writes.
     pub(crate) async fn closed(&self) {
         self.closing.cancelled().await;
     }
@@ -503,7 +504,7 @@ const fn not_proposed(reason: ProposalRejection) -> CommandOutcome {
     CommandOutcome::NotProposed { reason, leader: None }
 }
 
-/// Checks this node's copy of the block.
+/// Returns the state of this node's copy of the block that `put` stores.
 async fn check_copy(put: Option<PutRequest<'_>>) -> LocalCopyState {
     let Some(PutRequest { block, reader, .. }) = put else { return LocalCopyState::Doubtful };
     reader.check_copies(&[*block.multihash()]).await.pop().unwrap_or(LocalCopyState::Doubtful)

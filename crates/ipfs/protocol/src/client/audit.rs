@@ -28,7 +28,7 @@ pub enum CatalogAuditScope {
 pub struct CatalogAudit {
     /// The log index at which the catalogs are compared; 0 before the first audit.
     pub index: LogIndex,
-    /// The start of the comparison, in seconds since 1970.
+    /// When the comparison of the catalogs began, in seconds since 1970.
     pub begun: u64,
     /// The finding of each member; empty before the first comparison.
     #[serde(deserialize_with = "bounded::vec::<_, _, MEMBERS_MAX>")]
@@ -48,7 +48,7 @@ pub struct CatalogAudit {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum AuditFinding {
-    /// The member hasn't reported.
+    /// The member hasn't reported its audit result yet.
     Awaited,
     /// The member has no result, because it skipped the audit's log entry by installing a snapshot, or was restarted.
     Missed,
@@ -64,7 +64,7 @@ pub enum AuditFinding {
     },
 }
 
-/// A problem that a catalog audit found. Its text says how to fix the problem.
+/// A problem that a catalog audit found. Its `Display` text says how to fix the problem.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum CatalogAlarm {

@@ -21,7 +21,7 @@ pub enum BucketOperation {
     /// Ask for the removal of all bytes of deleted blocks. Done when [`BucketStatus::purge_done`] reaches the
     /// response's `purge_wanted`.
     Purge,
-    /// Allow the removal of objects from before a forced recovery or a takeover.
+    /// Allow this cluster to delete the bucket's objects that date from before a forced recovery or a takeover.
     Adopt,
     /// Pause the uploads, and use the copy of the cluster's prefix at this address once every member has found it
     /// complete. After a failure, the uploads stay paused until the request succeeds, or until [`Attach`](Self::Attach)
@@ -76,7 +76,7 @@ pub struct BucketStatus {
     pub cold_bytes: u64,
     /// The number of packs.
     pub packs: u64,
-    /// The bytes of all packs, including deleted blocks.
+    /// The total size of all packs in bytes, including the deleted blocks that they still contain.
     pub pack_bytes: u64,
     /// The number of packs that are missing or corrupt, and still contain live blocks.
     pub damaged_packs: u64,
@@ -84,7 +84,7 @@ pub struct BucketStatus {
     pub checkpoints: u64,
     /// The time of the newest checkpoint, in seconds since 1970.
     pub last_checkpoint: Option<u64>,
-    /// Whether the cluster has changed since the newest checkpoint.
+    /// Whether the cluster's data has changed since the newest checkpoint.
     pub has_changed: bool,
     /// The sequence number of the latest checkpoint request. Later requests have greater numbers.
     pub checkpoint_wanted: u64,
@@ -103,7 +103,7 @@ pub struct BucketStatus {
     pub local_bytes: Option<u64>,
     /// The node's bucket traffic counters since it started.
     pub traffic: BucketTraffic,
-    /// Whether puts through the node wait for uploads that are in progress.
+    /// Whether puts through this node are currently delayed until running uploads to the bucket free local space.
     pub paces_puts: bool,
     /// The total size of the packed blocks that have no local copy on the node, as last measured; only known if the
     /// node has no size limit.
@@ -133,29 +133,29 @@ pub struct MemberBucketStatus {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct BucketTraffic {
-    /// Blocks that callers asked for, local or not.
+    /// The number of blocks that callers read, whether from a local copy or from the bucket.
     pub reads: u64,
-    /// Blocks that had no local copy, and were read from a pack.
+    /// The number of cold reads: blocks that had no local copy, and were read from a pack in the bucket.
     pub cold_reads: u64,
     /// Cold reads that were served from the cache, or shared another read's bucket request.
     pub cache_hits: u64,
-    /// Cold reads that failed.
+    /// The number of failed attempts to read a block from the bucket.
     pub failed_reads: u64,
-    /// The bytes of evicted copies.
+    /// The total size of the local block copies that were evicted, in bytes.
     pub evicted_bytes: u64,
-    /// Requests that read an object.
+    /// The number of bucket requests that read an object.
     pub gets: u64,
-    /// Requests that write an object.
+    /// The number of bucket requests that write an object.
     pub puts: u64,
     /// Object listings. One listing may take several requests.
     pub lists: u64,
-    /// Requests that delete an object.
+    /// The number of bucket requests that delete an object.
     pub deletes: u64,
-    /// Requests that failed, except for missing objects.
+    /// The number of bucket requests that failed. A missing object doesn't count as a failure.
     pub failures: u64,
-    /// The bytes that were read.
+    /// The number of bytes read from the bucket.
     pub read_bytes: u64,
-    /// The bytes that were written.
+    /// The number of bytes written to the bucket.
     pub written_bytes: u64,
 }
 

@@ -16,7 +16,8 @@ pub enum BucketResult {
     Status(Box<BucketStatus>),
     /// Why the request failed; see [`failed`](Self::failed).
     Failed(#[serde(deserialize_with = "bounded::text::<_, CAUSE_BYTES_MAX>")] String),
-    /// Why the outcome is unknown; see [`unknown`](Self::unknown). Another node may know more.
+    /// The request's outcome is unknown, for the given reason; see [`unknown`](Self::unknown). Another node may know
+    /// the outcome.
     Unknown(#[serde(deserialize_with = "bounded::text::<_, CAUSE_BYTES_MAX>")] String),
 }
 

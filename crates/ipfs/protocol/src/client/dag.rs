@@ -179,7 +179,7 @@ pub enum GcRunMode {
 /// When a node runs garbage collection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum GcMode {
-    /// Only on demand.
+    /// Garbage collection runs only on demand.
     Off,
     /// Continuously, while the node is the leader.
     Continuous,
@@ -219,7 +219,7 @@ pub enum DagResult {
     },
     /// Too many imports are open.
     ImportsFull,
-    /// The import was renewed, or ended.
+    /// The import was open, and has been renewed or ended as requested.
     ImportFound,
     /// The import has already expired, so blocks that it relied on may have been garbage-collected.
     ImportExpired,
@@ -283,7 +283,7 @@ pub enum DagResult {
     ReferenceChanged,
     /// The reference was not changed, because its current CID isn't the expected one.
     ReferenceDiffers,
-    /// Nothing was done: a member must first be upgraded or connected.
+    /// Nothing was done, because a member isn't known to support the request: it must first be upgraded or connected.
     MemberTooOld {
         /// The member that must be upgraded or connected.
         node: NodeId,
@@ -296,11 +296,11 @@ pub enum DagResult {
         /// The cursor to pass as `after` for the next page; `None` on the last page.
         next: Option<PinId>,
     },
-    /// A page of unpinned blocks was counted.
+    /// The counts of unpinned blocks for one page of a `Survey` request.
     Surveyed(UnpinnedBlockSummary),
     /// A page of the pins that protect a block from garbage collection.
     Cover {
-        /// The pins; at most [`COVER_MAX`].
+        /// The pins that protect the block; at most [`COVER_MAX`].
         #[serde(deserialize_with = "bounded::vec::<_, _, COVER_MAX>")]
         pins: Vec<CoveringPin>,
         /// The number of additional pins that protect the block, but whose roots could only be identified by walking
@@ -339,7 +339,7 @@ pub enum DagResult {
     OwnerGarbage(#[serde(deserialize_with = "bounded::vec::<_, _, OWNERS_MAX>")] Vec<u64>),
 }
 
-/// The result of garbage collection on one page.
+/// The result of one garbage collection request, which processes one page of blocks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct GcPageResult {
@@ -372,7 +372,7 @@ pub struct NamedPin {
     pub root: DagNodeId,
     /// Whether the pin is direct or recursive.
     pub extent: PinExtent,
-    /// The name; empty for a pin without a name.
+    /// The pin's name; empty if it has none.
     #[serde(deserialize_with = "bounded::text::<_, NAME_BYTES_MAX>")]
     pub name: String,
     /// Whether the pin protects all blocks of its DAG. Until then, the remaining blocks may be absent or be
@@ -383,7 +383,7 @@ pub struct NamedPin {
 /// A pin that protects a given block from garbage collection.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CoveringPin {
-    /// The pin.
+    /// The pin that protects the block.
     pub pin: NamedPin,
     /// The pin's metadata; at most [`NOTES_MAX`] key-value pairs.
     #[serde(deserialize_with = "bounded::vec::<_, _, NOTES_MAX>")]

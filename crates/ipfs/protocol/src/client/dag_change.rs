@@ -27,11 +27,11 @@ pub enum DagChange {
     RemovePins(#[serde(with = "cid_bytes")] Cid, UnpinOptions),
     /// Set, move or delete a reference.
     ChangeReference(ReferenceChange),
-    /// End an import and change a reference, if the new target has a recursive pin.
+    /// End an import and change a reference, provided that the reference's new target has a recursive pin.
     Publish(ImportId, ReferenceChange),
     /// Set a pin with an owner or an expiry; otherwise as [`AddPin`](Self::AddPin).
     AddPinWith(#[serde(with = "cid_bytes")] Cid, PinOptions, PinOwnerAndLifetime),
-    /// Remove pins of this owner, or pins without an owner.
+    /// Remove pins that belong to the given owner or, if it is `None`, pins that have no owner.
     RemovePinsOf(#[serde(with = "cid_bytes")] Cid, UnpinOptions, Option<String>),
     /// Create an owner, or update its quota and permissions.
     SetOwner(String, OwnerUpdate),
@@ -41,7 +41,7 @@ pub enum DagChange {
     SetExpiry(#[serde(with = "cid_bytes")] Cid, PinOptions, PinOwnerAndLifetime),
     /// Set how many versions of the named reference stay pinned.
     KeepVersions(String, u8),
-    /// Change a pin of this owner, or a pin without an owner, in place. The response is that of
-    /// [`SetExpiry`](Self::SetExpiry).
+    /// Change a pin in place. The pin belongs to the given owner, or has no owner if that is `None`. The response is
+    /// the same as for [`SetExpiry`](Self::SetExpiry).
     EditPin(#[serde(with = "cid_bytes")] Cid, PinOptions, Option<String>, Box<PinEdit>),
 }

@@ -48,7 +48,7 @@ pub enum StoreHealth {
     Unknown = 0,
     /// The store accepts writes.
     Working = 1,
-    /// A write or the check at startup found no free space, and the store has found none since.
+    /// The disk is full: a write or the startup check found no free space, and none has become available since.
     Full = 2,
     /// No write has completed for a while.
     Stalled = 3,

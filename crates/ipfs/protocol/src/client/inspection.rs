@@ -85,13 +85,13 @@ pub enum InspectionResult {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum SettingStatus {
-    /// The node applies the value.
+    /// The setting's latest value is in effect on the node.
     InForce,
-    /// The node is still reading the value.
+    /// The node is still loading the setting's latest value.
     Loading,
-    /// The node can't read or use the value.
+    /// The node can't read or use the setting's latest value.
     Unusable,
-    /// The node couldn't confirm that it knows the latest value.
+    /// The node couldn't confirm that its value of the setting is the latest.
     Unconfirmed,
 }
 
@@ -128,7 +128,7 @@ pub struct ScrubPage {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ScrubCursor {
-    /// The start of the pass by the node's clock, in seconds since 1970.
+    /// When this pass of the scrub began, by the node's clock, in seconds since 1970.
     pub begun: u64,
     /// The number of blocks checked so far.
     pub checked: u64,

@@ -20,7 +20,7 @@ pub enum IpnsKeyReport {
 pub struct MissingKey {
     /// The IPNS name, in base 36.
     pub id: String,
-    /// Whether a reference is published under the key.
+    /// Whether a reference is published to IPNS under this key.
     pub is_published: bool,
 }
 

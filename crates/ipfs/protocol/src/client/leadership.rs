@@ -22,19 +22,19 @@ pub enum LeaderTransferRefusal {
     /// The node that got the request isn't the leader.
     #[error("the node isn't the leader")]
     NotLeader,
-    /// The target isn't a member.
+    /// The requested new leader isn't a member.
     #[error("node {0} isn't a member of the cluster")]
     NotAMember(NodeId),
-    /// The target is a learner, or is being removed.
+    /// The requested new leader is a learner, or is being removed.
     #[error("node {0} isn't a voter, and only a voter can be the leader")]
     NotAVoter(NodeId),
-    /// The target doesn't respond to the leader.
+    /// The requested new leader doesn't respond to the current leader.
     #[error("node {0} is down, or the leader can't reach it")]
     Down(NodeId),
-    /// The target couldn't store new blocks.
+    /// The requested new leader's disk is full, so it couldn't store new blocks.
     #[error("the disk of node {0} is full")]
     DiskFull(NodeId),
-    /// The target lacks committed entries.
+    /// The requested new leader lacks committed entries.
     #[error("node {0} is still catching up")]
     Behind(NodeId),
     /// No target was given, and no other voter is able to lead.

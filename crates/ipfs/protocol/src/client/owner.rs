@@ -11,9 +11,9 @@ use crate::client::pin_options::PinExtent;
 pub struct PinOwnerAndLifetime {
     /// The name of the pin's owner, if any.
     pub owner: Option<String>,
-    /// The expiry in milliseconds since 1970.
+    /// When the pin expires, in milliseconds since 1970.
     pub expires: Option<u64>,
-    /// When the pin was first set elsewhere, in milliseconds since 1970.
+    /// For a pin migrated from another system, its original creation time in milliseconds since 1970.
     pub created: Option<u64>,
 }
 
@@ -37,18 +37,18 @@ pub struct OwnerUpdate {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ListedOwner {
-    /// The name.
+    /// The owner's name.
     pub name: String,
-    /// The limit for the sum of pinned and uploaded bytes.
+    /// The owner's quota: the maximum sum of its pinned and uploaded bytes.
     pub quota: Option<u64>,
     /// Whether the owner may give pins names that begin with `public/`.
     pub may_share: bool,
     /// The references that the owner may update.
     #[serde(deserialize_with = "bounded::vec::<_, _, GRANTS_MAX>")]
     pub references: Vec<String>,
-    /// The number of pins.
+    /// The number of the owner's pins.
     pub pins: u64,
-    /// The sum of the sizes of the pins.
+    /// The total size of the owner's pins, in bytes.
     pub pinned_bytes: u64,
     /// The total size of the owner's uploaded blocks that haven't been pinned since their upload, in bytes.
     pub uploaded_bytes: u64,

@@ -14,10 +14,10 @@ use crate::client::reference::NAME_BYTES_MAX;
 pub struct PinOptions {
     /// Whether the pin is direct or recursive.
     pub extent: PinExtent,
-    /// The name; empty without a name.
+    /// The pin's name; empty if it has none.
     #[serde(deserialize_with = "bounded::text::<_, NAME_BYTES_MAX>")]
     pub name: String,
-    /// The metadata.
+    /// The pin's metadata, as key-value pairs.
     #[serde(deserialize_with = "bounded::vec::<_, _, NOTES_MAX>")]
     pub meta: Vec<PinMetadataEntry>,
     /// See [`exact_cid`](Self::exact_cid).
@@ -47,14 +47,14 @@ pub struct UnpinOptions {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum UnpinExtentFilter {
-    /// The recursive pins, or the direct pins if there is no recursive pin.
+    /// Removes the recursive pins, or the direct pins if there is no recursive pin.
     #[default]
     Widest,
     /// Only the direct pins, or only the recursive pins.
     Only(PinExtent),
     /// Both direct and recursive pins, as with `ipfs pin rm`.
     Both,
-    /// The direct pins. As with `ipfs pin rm --recursive=false`, the removal fails if there is a recursive pin.
+    /// Removes the direct pins. As with `ipfs pin rm --recursive=false`, the removal fails if there is a recursive pin.
     DirectUnlessRecursive,
 }
 
@@ -62,7 +62,7 @@ pub enum UnpinExtentFilter {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum UnpinNames {
-    /// Pins with and without a name.
+    /// All pins, whether or not they have a name.
     #[default]
     All,
     /// Pins with any name.
@@ -74,9 +74,9 @@ pub enum UnpinNames {
 /// Whether a pin is direct or recursive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum PinExtent {
-    /// The root's block alone.
+    /// Pins only the root block.
     Direct,
-    /// The root's block and every block below it.
+    /// Pins the root block and every block reachable from it.
     Recursive,
 }
 

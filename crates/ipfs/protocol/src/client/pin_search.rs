@@ -12,7 +12,7 @@ use crate::client::reference::NAME_BYTES_MAX;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct PinSearch {
-    /// A substring of the name, matched case-insensitively.
+    /// Lists only the pins whose name contains this text, ignoring case.
     #[serde(deserialize_with = "bounded::text::<_, NAME_BYTES_MAX>")]
     pub text: String,
     /// Whether to list only the pins with an [obstacle](PinRow::obstacle).
@@ -48,7 +48,7 @@ pub struct PinRow {
     pub extent: PinExtent,
     /// The id, as in the Pinning Service API. Some pins from earlier releases have none.
     pub id: Option<String>,
-    /// The name; empty without a name.
+    /// The pin's name; empty if it has none.
     pub name: String,
     /// The name of the pin's owner, if any.
     pub owner: Option<String>,

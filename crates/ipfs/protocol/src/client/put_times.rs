@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 /// The latency of each stage of a node's put requests, since its process started.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PutStageLatencies {
-    /// The stages, at most [`STAGES_MAX`].
+    /// The latencies of each stage of a put; at most [`STAGES_MAX`] stages.
     #[serde(deserialize_with = "bounded::vec::<_, _, STAGES_MAX>")]
     pub stages: Vec<PutStageDurations>,
 }

@@ -20,7 +20,7 @@ pub struct Reference {
 /// One version of a reference: a CID that it points to, or used to point to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReferenceVersion {
-    /// The CID.
+    /// The CID that the reference points to in this version.
     #[serde(with = "cid_bytes")]
     pub target: Cid,
     /// The log position of the change that set the reference to this CID.
@@ -30,7 +30,7 @@ pub struct ReferenceVersion {
 /// A reference in a listing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ListedReference {
-    /// The name.
+    /// The reference's name.
     #[serde(deserialize_with = "bounded::text::<_, NAME_BYTES_MAX>")]
     pub name: String,
     /// The current CID.
@@ -40,7 +40,7 @@ pub struct ListedReference {
 /// A compare-and-swap of a reference: the change is applied only if the reference points to the expected CID.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReferenceChange {
-    /// The name, at most [`NAME_BYTES_MAX`] bytes.
+    /// The name of the reference to change, at most [`NAME_BYTES_MAX`] bytes.
     #[serde(deserialize_with = "bounded::text::<_, NAME_BYTES_MAX>")]
     pub name: String,
     /// The CID that the reference must currently point to; `None` if the reference must not exist.

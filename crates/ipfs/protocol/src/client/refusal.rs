@@ -49,7 +49,7 @@ pub enum RetryElsewhereReason {
     NoLeader,
     /// No quorum responded to the node in time.
     NoQuorum,
-    /// The node is too far behind to respond in time.
+    /// The node lags too far behind the leader to respond in time.
     Behind,
     /// The node is stopping, its block store has failed, or another cluster has replaced its cluster.
     Stopping,
@@ -75,12 +75,12 @@ pub enum RetryLaterReason {
 pub enum GiveUpReason {
     /// A block's bytes don't match its multihash.
     HashMismatch {
-        /// The number of the block in the request, counted from 0.
+        /// The zero-based index of the refused block in the request.
         number: u32,
     },
     /// A block is longer than the cluster accepts.
     BlockTooLong {
-        /// The number of the block in the request, counted from 0.
+        /// The zero-based index of the refused block in the request.
         number: u32,
         /// The length of the block in bytes.
         bytes: u64,
@@ -91,7 +91,7 @@ pub enum GiveUpReason {
     Malformed,
     /// The node doesn't support the request's protocol version.
     Version {
-        /// The version supported by the node.
+        /// The protocol version that the node supports.
         supported: u8,
     },
     /// The client may not make the request.

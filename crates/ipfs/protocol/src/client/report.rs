@@ -41,7 +41,7 @@ pub struct MemberReport {
     /// Which IPNS keys the member is missing. Omitted on the wire if it would exceed the size limit of the report's
     /// extension bytes.
     pub keys: Option<IpnsKeyReport>,
-    /// The voters whose forced recovery the operator has undone at this member.
+    /// The voters that ran a forced recovery which the operator has since undone on this member.
     pub undone_recoveries: Vec<NodeId>,
     /// A key name that is used by more than one IPNS key, if there is such a conflict.
     pub key_conflict: Option<String>,
@@ -53,7 +53,7 @@ pub struct MemberReport {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct PeerReport {
-    /// The other member.
+    /// The member at the other end of the connection.
     pub node: NodeId,
     /// The other member's configured address.
     #[serde(with = "short_text")]

@@ -85,7 +85,7 @@ pub enum Operation {
     /// Store blocks within a session. Each put takes effect only once, so it is always safe to retry with the same
     /// request id.
     PutInSession {
-        /// The request id of the first block; each further block has the next id.
+        /// The request id for putting the first block; the following blocks use consecutive ids.
         request_id: RequestId,
         /// The blocks to store; at most [`BLOCKS_MAX`].
         blocks: Vec<UnverifiedBlock>,
@@ -93,7 +93,7 @@ pub enum Operation {
     /// Delete blocks within a session. Each delete takes effect only once, so it is always safe to retry with the same
     /// request id.
     DeleteInSession {
-        /// The request id of the first block; each further block has the next id.
+        /// The request id for deleting the first block; the following blocks use consecutive ids.
         request_id: RequestId,
         /// The blocks to delete; at most [`BLOCKS_MAX`].
         multihashes: Vec<Multihash>,
@@ -186,7 +186,7 @@ pub(super) struct WireRequest {
 
 /// An operation as encoded in the header, without the bytes of blocks.
 ///
-/// The order of the variants is part of the wire format and changes only with the version.
+/// The order of the variants is part of the wire format and changes only with the protocol version.
 #[derive(Serialize, Deserialize)]
 pub(super) enum WireOperation {
     Put {

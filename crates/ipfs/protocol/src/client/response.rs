@@ -83,7 +83,7 @@ pub enum OperationResult {
 /// The outcome of a membership change; asking again is always safe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum ChangeMembersOutcome {
-    /// The members were already as requested.
+    /// The membership was already as requested, so nothing changed.
     AlreadySo,
     /// The members are as requested now, and the membership is committed.
     Changed,
@@ -99,7 +99,7 @@ pub enum ChangeMembersOutcome {
     },
 }
 
-/// The effect of a put on a block.
+/// The result of a put request for one block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum PutOutcome {
     /// The block didn't exist, and the put created it.
@@ -108,7 +108,7 @@ pub enum PutOutcome {
     AlreadyPresent,
 }
 
-/// The effect of a delete on a block.
+/// The result of a delete request for one block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum DeleteOutcome {
     /// The block existed, and was deleted.
@@ -204,7 +204,7 @@ impl Response {
 
 /// A response as encoded in the header, without the bytes of blocks.
 ///
-/// The order of the variants is part of the wire format and changes only with the version.
+/// The order of the variants is part of the wire format and changes only with the protocol version.
 #[derive(Serialize, Deserialize)]
 pub(super) enum WireResponse {
     Answered { position: Position, answer: WireResult },

@@ -22,7 +22,7 @@ pub struct NodeStatus {
     pub release: String,
     /// The time since the node's start, in milliseconds.
     pub uptime_ms: u64,
-    /// The node's groups, at most [`STATUS_ROWS_MAX`].
+    /// The node's status in each of its Raft groups; at most [`STATUS_ROWS_MAX`].
     #[serde(deserialize_with = "bounded::vec::<_, _, STATUS_ROWS_MAX>")]
     pub groups: Vec<GroupStatus>,
 }
@@ -89,9 +89,9 @@ pub struct MemberStatus {
 pub enum QuorumSafetyMargin {
     /// No safety margin is possible, because the group has at most two voters.
     Impossible,
-    /// Enough voters are nearly up to date.
+    /// At least one voter more than a majority is nearly up to date with the leader's log.
     Enough,
-    /// Too few voters are nearly up to date.
+    /// Too few voters are nearly up to date with the leader's log: the failure of one of them would stop writes.
     Short {
         /// The voters that are far behind, at most [`STATUS_ROWS_MAX`].
         #[serde(deserialize_with = "bounded::vec::<_, _, STATUS_ROWS_MAX>")]

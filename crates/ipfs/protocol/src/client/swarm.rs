@@ -34,7 +34,7 @@ pub enum SwarmOperation {
     Fetch(PinId),
     /// Report the fetch status of the pin with this root, and with the pin type and name given in the options.
     FetchOf(#[serde(with = "cid_bytes")] Cid, PinOptions),
-    /// List keys in order, starting after this one.
+    /// List IPNS keys in order, starting after the given key, or from the first key if it is `None`.
     Keys(Option<IpnsKey>),
     /// Store a private key under a name. If the key is `None`, generate a new Ed25519 key.
     AddKey(String, Option<PrivateKey>),
@@ -44,20 +44,20 @@ pub enum SwarmOperation {
     RemoveKey(String),
     /// Publish a reference to IPNS under a key, and wait until the first record is published.
     Publish {
-        /// The name of the key.
+        /// The name of the IPNS key to publish under.
         key: String,
-        /// The name of the reference.
+        /// The name of the reference to publish.
         reference: String,
-        /// How long a record is valid; `None` for the node's default.
+        /// How long the IPNS record is valid; `None` for the node's default.
         lifetime_seconds: Option<u64>,
-        /// How long readers may cache a record; `None` for the node's default.
+        /// How long resolvers may cache the IPNS record; `None` for the node's default.
         ttl_seconds: Option<u64>,
     },
     /// Stop publishing under the key with this name.
     Unpublish(String),
     /// Resolve an IPNS name or a DNSLink domain.
     Resolve {
-        /// The name, without `/ipns/`.
+        /// The IPNS name or DNSLink domain to resolve, without `/ipns/`.
         name: String,
         /// Whether the result may come from the node's cache.
         may_be_cached: bool,
@@ -72,18 +72,18 @@ pub enum SwarmOperation {
         /// Multiaddresses of peers to ask; at most [`ORIGINS_MAX`].
         #[serde(deserialize_with = "bounded::vec::<_, _, ORIGINS_MAX>")]
         origins: Vec<String>,
-        /// The owner and the expiry.
+        /// The pin's owner and expiry time.
         terms: PinOwnerAndLifetime,
     },
-    /// As [`Publish`](Self::Publish), with further options.
+    /// As [`Publish`](Self::Publish), with the additional options `sequence` and `allows_offline`.
     PublishWith {
-        /// The name of the key.
+        /// The name of the IPNS key to publish under.
         key: String,
-        /// The name of the reference.
+        /// The name of the reference to publish.
         reference: String,
-        /// How long a record is valid; `None` for the node's default.
+        /// How long the IPNS record is valid; `None` for the node's default.
         lifetime_seconds: Option<u64>,
-        /// How long readers may cache a record; `None` for the node's default.
+        /// How long resolvers may cache the IPNS record; `None` for the node's default.
         ttl_seconds: Option<u64>,
         /// The minimum sequence number of the IPNS record; `None` for the node's default.
         sequence: Option<u64>,
@@ -94,7 +94,7 @@ pub enum SwarmOperation {
     SetPeerKey(PrivateKey),
     /// Rename a key.
     RenameKey {
-        /// The current name.
+        /// The key's current name.
         old: String,
         /// The new name, which no other key may have.
         new: String,
@@ -119,9 +119,9 @@ pub enum SwarmResult {
     PrivateKey(PrivateKey),
     /// The result of resolving an IPNS name or a DNSLink domain.
     Resolved {
-        /// `/ipfs/CID`, possibly followed by a path.
+        /// The path that the name resolves to: `/ipfs/CID`, possibly followed by a subpath.
         path: String,
-        /// How long the value may be cached.
+        /// How long the resolved path may be cached.
         ttl_seconds: u64,
     },
 }
@@ -134,7 +134,7 @@ pub enum SwarmFailureKind {
     Invalid,
     /// The node's swarm is disabled, or its settings don't allow the request.
     Off,
-    /// The key, reference or name wasn't found.
+    /// The IPNS key, the reference or the name to resolve wasn't found.
     Absent,
     /// No peer responded. A later attempt may succeed.
     Unreachable,
@@ -153,8 +153,8 @@ pub struct FetchStatus {
     /// A block that the pin waits for.
     #[serde(with = "cid_bytes::optional")]
     pub missing: Option<Cid>,
-    /// The sources that were asked for a missing block, each with its response; at most [`ASKED_MAX`]. Empty while
-    /// blocks arrive.
+    /// Describes each source that was asked for a missing block, and how it responded; at most [`ASKED_MAX`]. Empty
+    /// while blocks arrive.
     #[serde(deserialize_with = "bounded::vec::<_, _, ASKED_MAX>")]
     pub asked: Vec<String>,
 }

@@ -110,7 +110,7 @@ fn leader(seen: &ClusterObservations) -> Option<&GroupStatus> {
     seen.view().filter(|view| view.role == Role::Leader)
 }
 
-/// Whether `node` is part of a majority whose disks aren't full.
+/// Whether `node` has free disk space, and the voters with free disk space form a majority.
 fn is_needed_for_space(seen: &ClusterObservations, leader: &GroupStatus, node: NodeId) -> bool {
     let has_space = |voter| !member_problems(seen, voter).iter().any(|it| matches!(it.kind, ProblemKind::DiskFull(_)));
     has_space(node) && is_quorum(leader, has_space)

@@ -43,7 +43,7 @@ pub(crate) fn problems(seen: &ClusterObservations, view: &GroupStatus) -> Vec<He
     found
 }
 
-/// The reasons why the cluster can't rely on one member, apart from its connections to other followers.
+/// Returns the problems of the member `node`, excluding those of its connections to other followers.
 #[must_use]
 pub fn member_problems(seen: &ClusterObservations, node: NodeId) -> Vec<HealthProblem> {
     let Some(view) = seen.view() else { return Vec::new() };

@@ -23,7 +23,8 @@ pub(crate) fn conflicting_key_name(seen: &ClusterObservations, view: &GroupStatu
     view.members.iter().find_map(|member| seen.report(member.node)?.key_conflict.clone())
 }
 
-/// The members with a damaged copy of a key, and the key's IPNS name. Leaves out the keys that are `lost` altogether.
+/// Returns each member that has a damaged copy of a key, with the key's IPNS name. Omits the keys in `lost`, which are
+/// lost altogether.
 pub(crate) fn damaged_copies(seen: &ClusterObservations, view: &GroupStatus, lost: &[String]) -> Vec<(NodeId, String)> {
     let damaged = |node: NodeId| Some((node, seen.report(node)?.damaged_key.clone()?));
     view.members.iter().filter_map(|member| damaged(member.node)).filter(|(_, id)| !lost.contains(id)).collect()

@@ -29,14 +29,14 @@ pub enum RecommendedAction {
     StopRemoved {
         /// The removed nodes.
         nodes: Vec<NodeId>,
-        /// The voter that reports the removal, if known.
+        /// The voter that reports these nodes as removed, if known.
         by: Option<NodeId>,
     },
     /// Stop all members, and use the cluster that replaced this one.
     UseSuccessor,
     /// Start a member, or replace it.
     Start {
-        /// The member.
+        /// The member to start or replace.
         node: NodeId,
         /// Whether other members are connected to it although it doesn't respond to the observer, which suggests a
         /// changed address.
@@ -72,9 +72,9 @@ pub enum RecommendedAction {
     SetClock(NodeId),
     /// Wait until the cluster is healthy.
     AwaitHealth,
-    /// Wait, and check again: another step will follow.
+    /// Keep all members running, and check the status again later, when another action will be recommended.
     CheckAgain,
-    /// Check this member's log.
+    /// Retry, and then check this member's log output, because its health couldn't be determined.
     CheckLog(NodeId),
     /// Run `blockraft bucket adopt`, which takes over the bucket's objects from before a forced recovery or a takeover.
     AdoptBucket,
@@ -82,14 +82,14 @@ pub enum RecommendedAction {
     ImportKeys,
     /// Finish undoing a forced recovery: lift the fence on the members that still consider themselves removed by it.
     LiftFences {
-        /// The fenced members.
+        /// The members that still consider themselves removed by the forced recovery.
         nodes: Vec<NodeId>,
         /// The node on which the forced recovery was run.
         by: NodeId,
     },
     /// Wipe and replace a member whose forced recovery was undone.
     ReplaceDisk {
-        /// The member.
+        /// The member to wipe and replace.
         node: NodeId,
         /// The member's address, if known.
         address: Option<String>,

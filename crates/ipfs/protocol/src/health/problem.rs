@@ -34,7 +34,7 @@ pub enum ProblemKind {
     /// This cluster has been replaced: another cluster has taken over its bucket, or the bucket contains a newer
     /// history than the cluster's own.
     Replaced,
-    /// The node does not respond, for this cause if known.
+    /// The node does not respond. Contains the cause, if known.
     Down(Option<String>),
     /// The process at the node's address was started on an empty volume, and is waiting to be admitted. Contains the
     /// address, if known.
@@ -43,11 +43,11 @@ pub enum ProblemKind {
     DiskFailed,
     /// The block store has stalled: its writes don't complete.
     DiskStalled,
-    /// The disk is full, with this many free bytes if known.
+    /// The node's disk is full. Contains the number of free bytes, if known.
     DiskFull(Option<u64>),
-    /// The node has no connection to these running members, for this cause if known.
+    /// The node has no connection to the listed members, although they are running. Also contains the cause, if known.
     CutOff(Vec<NodeId>, Option<String>),
-    /// The node does not follow the current leader, for this cause if known.
+    /// The node does not follow the current leader. Contains the cause, if known.
     NotFollowing(Option<String>),
     /// The members' catalogs are inconsistent. Contains the audit's alarm, or `None` if only differing block totals
     /// reveal the problem.
@@ -56,11 +56,11 @@ pub enum ProblemKind {
     BucketFailing(Vec<NodeId>),
     /// This many packs in the bucket are missing or damaged.
     DamagedPacks(u64),
-    /// No member has sent the node a good copy of this many blocks.
+    /// The node has blocks that it can't repair, because no member has sent it a good copy. Contains their number.
     Unrepairable(u64),
     /// The node's clock is this many seconds ahead of the others; negative if it is behind.
     Clock(i64),
-    /// The node lost the end of its log.
+    /// The node has lost the last entries of its Raft log.
     LostLogEnd,
     /// The node is far behind. Contains its block count and the cluster's, if known.
     CatchingUp(Option<(u64, u64)>),

@@ -12,7 +12,7 @@ use crate::health::observation::ClusterObservations;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(clippy::exhaustive_enums, reason = "a removal is safe, unsafe or undecided")]
 pub enum MemberRemovalDecision {
-    /// The remaining members have everything that the removed ones may have.
+    /// The remaining members have every block and IPNS key that the removed ones may have.
     Safe,
     /// Too early to tell: no data loss is known, but the remaining members haven't yet shown that one of them has all
     /// blocks, or which IPNS keys they have.
@@ -79,7 +79,8 @@ pub fn can_remove(seen: &ClusterObservations, removed: &BTreeSet<NodeId>, applie
     }
 }
 
-/// The keys that no remaining member has, except those that the leaving members report as missing too.
+/// Returns the IPNS keys that would be lost by removing `leaving`: those that no remaining member has, except the keys
+/// that the leaving members report as missing too.
 fn last_keys(seen: &ClusterObservations, view: &GroupStatus, leaving: &[NodeId]) -> Vec<String> {
     let mut remaining = view.clone();
     remaining.members.retain(|member| !leaving.contains(&member.node));

@@ -1,4 +1,4 @@
-//! Sums up the members' reports as healthy, degraded or no quorum.
+//! Summarizes the members' reports in one verdict: healthy, degraded or no quorum.
 
 use core::fmt;
 
@@ -119,7 +119,7 @@ impl HealthVerdict {
         }
     }
 
-    /// Uses the members' names in the summary and the next step.
+    /// Makes the texts of the summary and of the recommended action refer to members by their `names`.
     #[must_use]
     pub fn with_names(self, names: NodeNames) -> Self {
         Self { next_step: self.step.as_ref().map(|step| step.describe(&names)), names, ..self }

@@ -121,7 +121,7 @@ impl DriverFutureOptions {
 
 /// A loop that runs while polled, and stops when dropped.
 struct DriverLoopFuture<O: Send + 'static, G: AppendGate> {
-    /// `None` once the driver has stopped.
+    /// The driver loop and its handle to the state machine; `None` once the driver has stopped.
     running: Option<(DriverLoop<O, G>, ApplyThread)>,
     items: VecDeque<InboxItem<O, G::Event>>,
 }

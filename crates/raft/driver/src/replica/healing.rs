@@ -1,7 +1,8 @@
 //! Removes unreadable entries from the log, and unblocks the followers that need them.
 //!
-//! A leader first hands over, because another voter can probably send the entries. In any role, the member then compacts
-//! its log past the damage: its next start succeeds, and a follower that still lacks the entries is offered a snapshot.
+//! A leader first transfers its leadership, because another voter can probably send the entries. In any role, the
+//! member then compacts its log past the damaged entries. That way its next start succeeds, and a follower that still
+//! lacks the entries is offered a snapshot.
 
 use blockraft_core::{Input, PositionWithDigest};
 use blockraft_log::Anchor;
@@ -16,7 +17,8 @@ impl<G: AppendGate> Replica<G> {
         self.first_applied = Some(anchor);
     }
 
-    /// Notes that the entry at `index` can't be read. Returns whether an alarm is due.
+    /// Records that the log entry at `index` can't be read. Returns whether the caller should raise the
+    /// unreadable-entry alarm.
     pub(super) fn note_damage(&mut self, index: LogIndex, error: &str) -> bool {
         self.gate.observe(LogEvent::Unreadable(index));
         // Ignore the damage if a compaction or a snapshot has removed the entry since the read was requested.

@@ -28,7 +28,8 @@ impl<G: AppendGate> Replica<G> {
         }
     }
 
-    /// Sets the ticks for which a leader may be behind another voter, or have a full log, before it hands over.
+    /// Sets how many ticks a leader may lag behind another voter, or have a full log, before it transfers its
+    /// leadership.
     pub(crate) const fn set_tolerance(&mut self, ticks: u64) {
         self.reports.tolerance = ticks;
     }

@@ -122,7 +122,7 @@ impl<G: AppendGate> Replica<G> {
         }
     }
 
-    /// How far the log can be compacted. A compaction can't end at a damaged entry.
+    /// Returns the limits up to which the log can be compacted. The last dropped entry must not be a damaged one.
     pub(super) fn reach(&self) -> CompactionLimits {
         CompactionLimits {
             limit: self.damage.last_intact(self.droppable_through()),

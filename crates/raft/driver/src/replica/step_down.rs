@@ -42,7 +42,7 @@ impl<G: AppendGate> Replica<G> {
         self.damage.first_awaited().is_some()
     }
 
-    /// The members whose state machines have been ahead of this one's for longer than the gate allows.
+    /// Returns the members that have applied more entries than this one for longer than the gate's `lag_limit` allows.
     fn faster_members(&mut self) -> Vec<NodeId> {
         let ticks = match self.gate.lag_limit() {
             LeaderLagLimit::Standard => self.reports.tolerance,

@@ -25,7 +25,8 @@ impl BlockList {
         Ok(())
     }
 
-    /// A page of the entries as they were when `view` was frozen.
+    /// Returns a page of the application's key-value pairs, from the key `first` on, as they were when the snapshot
+    /// view `view` was frozen.
     pub(crate) fn frozen_entries(&self, view: u64, first: &[u8], limit: usize) -> io::Result<KeyValuePage> {
         let present = self.rows.pairs(RowRange::Entries, first, limit)?;
         let replaced = self.rows.pairs(RowRange::Replaced(view), first, limit)?;

@@ -51,7 +51,7 @@ pub(crate) fn behind(row: &[u8]) -> Vec<u8> {
     [row, &[0]].concat()
 }
 
-/// The last gap that begins at `row` or before it.
+/// Returns the start and the end of the last range in `gaps` that begins at or before the key `row`.
 fn last_from<'a>(gaps: &'a BTreeMap<Vec<u8>, Vec<u8>>, row: &[u8]) -> Option<(&'a Vec<u8>, &'a Vec<u8>)> {
     gaps.range::<[u8], _>((Bound::Unbounded, Bound::Included(row))).next_back()
 }

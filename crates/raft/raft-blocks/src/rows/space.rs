@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 
 use crate::rows::journal::STEP_ROWS;
 
-/// The size of unsaved changes.
+/// The number of rows and of bytes in changes that aren't written to the table yet.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct UnsavedChangesSize {
     pub(crate) rows: u64,
@@ -45,12 +45,12 @@ impl TableSpaceGauge {
         self.space.lock().is_some()
     }
 
-    /// Whether commands that enlarge the state must be refused.
+    /// Whether the table's volume counts as full, so that commands that enlarge the replicated state must be refused.
     pub(crate) fn is_full(&self) -> bool {
         self.is_full.load(Ordering::Relaxed)
     }
 
-    /// Measures the free space, with one file system call.
+    /// Measures the free space of the table's volume, with one file system call.
     pub(crate) fn measure(&self, table: &dyn Table) {
         let measured = table.space();
         let mut space = self.space.lock();
@@ -97,7 +97,8 @@ impl TableSpaceGauge {
     }
 }
 
-/// The space that the state may still grow into.
+/// Returns the disk space, in bytes, that the table may still fill: the volume's free space and the table's reusable
+/// pages, minus the headroom that must stay free.
 fn surplus(space: &TableDiskSpace) -> u64 {
     space.free_bytes.saturating_add(space.reusable_bytes).saturating_sub(headroom(space))
 }
@@ -106,7 +107,8 @@ fn headroom(space: &TableDiskSpace) -> u64 {
     (space.volume_bytes / 8).clamp(HEADROOM_MIN, HEADROOM_MAX).min(space.volume_bytes / 2)
 }
 
-/// The minimum headroom: twice the space that the shortest log takes.
+/// The minimum disk space, in bytes, that is kept free on the table's volume. It is twice the space that the shortest
+/// Raft log takes.
 const HEADROOM_MIN: u64 = 32 << 20;
 const HEADROOM_MAX: u64 = 1 << 30;
 const LAYER_COST_MIN: u64 = 2 << 20;

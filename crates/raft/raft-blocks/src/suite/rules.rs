@@ -186,7 +186,7 @@ pub(super) async fn durability(factory: &mut impl StoreFactory) -> CheckResult {
             Absent => store.delete(&deleted).await?,
         }
         store.flush().await?;
-        // This put may be lost or torn, but must not harm other blocks.
+        // This put isn't flushed, so reopening the store may lose or tear it. That must not harm the flushed blocks.
         store.put(&[unflushed]).await?;
         let Some(reopened) = called("reopen", factory.reopen(store.0).await)? else { return Ok(()) };
         store = StoreUnderTest(reopened);

@@ -150,7 +150,8 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         self.list.rows.set(KeySet::Deleted, key, true).map(|_| true)
     }
 
-    /// Begins to replace the state by a snapshot, which is the saved state from now on.
+    /// Begins to replace the block list and its settings with those of a snapshot. From now on, that snapshot is the
+    /// member's saved state.
     pub(crate) fn begin_restore(&mut self, rules: ListRules) {
         self.install = RestorePhase::Listing;
         self.restores += 1;
@@ -173,7 +174,7 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         if is_own_snapshot { Ok(()) } else { self.add_missing(key) }
     }
 
-    /// Removes a listed key that the snapshot lacks.
+    /// Removes a key from the block list during a restore, because the snapshot doesn't contain it.
     pub(crate) fn drop_key(&mut self, key: &Key) -> io::Result<()> {
         self.unlist(key).map(drop)
     }
@@ -184,7 +185,7 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         self.list.rows.set(KeySet::Deleted, key, true).map(drop)
     }
 
-    /// Records that the list now equals that of the snapshot.
+    /// Records that the block list now equals that of the snapshot that is being restored.
     pub(crate) fn list_restored(&mut self, is_own_snapshot: bool) {
         self.install = RestorePhase::Storing;
         self.removals.request_scan();

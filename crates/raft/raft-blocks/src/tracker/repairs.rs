@@ -12,7 +12,7 @@ use crate::tracker::state::{BlockTracker, RestorePhase, StartupPhase};
 /// certain, and the group's verdict is the least certain one of any member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum BlockAbsenceVerdict {
-    /// The member may have a copy after all, or doesn't list the block.
+    /// The member can't rule out that it has a copy, or the block isn't in its block list.
     Unknown,
     /// The member's store has no copy, but isn't recognised as the member's own.
     Unconfirmed,
@@ -25,7 +25,7 @@ pub(crate) enum BlockAbsenceVerdict {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct PreReadTrackerState {
     /// The number of snapshot restores so far; `None` while the member is catching up, restoring or identifying its
-    /// store, since it may then have a copy elsewhere.
+    /// store, since it may then have a copy of the block that a read of the store doesn't find.
     settled: Option<u64>,
     removal_events: u64,
 }
@@ -93,7 +93,8 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         Ok(page)
     }
 
-    /// Records that the store has been checked for the keys up to `next`.
+    /// Records the progress of the startup check for missing blocks: it has covered the listed keys up to `next`, or
+    /// all of them for `None`.
     pub(crate) fn checked(&mut self, next: Option<Key>) {
         self.progress += 1;
         self.stage = match next {
@@ -142,7 +143,8 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         self.is_checked()
     }
 
-    /// Requeues a fetched block that must not be stored yet. Returns the reads that wait for it.
+    /// Queues `key` for repair again, because its block was fetched before the store may be written. Returns the reads
+    /// that wait for the block, so that the caller can give it to them.
     pub(crate) fn fetched_early(&mut self, key: &Key) -> Vec<RepairWaiter> {
         self.queue.add(key);
         self.queue.take_waiters(key)

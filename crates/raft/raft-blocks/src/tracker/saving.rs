@@ -124,5 +124,6 @@ const UNFLUSHED_BLOCKS_MAX: usize = 8_192;
 /// The maximum number of sealed write buffers in memory. Beyond it, commands wait until the buffers are written to the
 /// table.
 const SEALED_BUFFERS_MAX: usize = 5;
-/// The initial backpressure delay for each command.
+/// The backpressure delay for each command when two write buffers are waiting for the table. It triples with each
+/// further buffer, up to a limit.
 const FIRST_PAUSE: Duration = Duration::from_micros(50);

@@ -59,8 +59,8 @@ pub(super) enum StartupPhase {
     Checking {
         after: Option<Key>,
     },
-    /// The member saves which blocks are missing: a power cut may tear a fetched copy, which the next check wouldn't
-    /// notice.
+    /// The member saves the set of missing blocks before it stores any fetched block. A power cut may tear a fetched
+    /// copy, and the check at the next start wouldn't notice that.
     Saving,
     Ready,
 }
@@ -68,7 +68,7 @@ pub(super) enum StartupPhase {
 /// The progress of restoring a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RestorePhase {
-    /// The list is being replaced, and is still partly the old one.
+    /// The block list is being replaced by the snapshot's, and still contains a part of the old list.
     Listing,
     /// The blocks from the snapshot, or from the log that it replaces, are being written to the store.
     Storing,

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 pub(crate) struct ApplySample {
     pub(crate) time: Duration,
     pub(crate) commands: usize,
-    /// How many of the commands this member sent.
+    /// How many of the applied commands were sent by this member.
     pub(crate) own_commands: usize,
     pub(crate) last: LogIndex,
 }
@@ -30,12 +30,13 @@ pub(crate) struct ApplyCostEstimator {
     memory: Duration,
     updated: Option<Instant>,
     sums: RegressionSums,
-    /// The fixed cost in seconds. `None` until applies have differed in size.
+    /// The estimated fixed time of an apply call, in seconds. `None` until calls with different numbers of commands
+    /// have been measured.
     fixed: Option<f64>,
     was_surprised: bool,
 }
 
-/// Weighted sums over the applies, for a least-squares line through their sizes and times.
+/// Weighted sums over the measured apply calls, for a least-squares fit of a call's duration to its number of commands.
 #[derive(Debug, Default)]
 struct RegressionSums {
     applies: f64,
@@ -113,7 +114,7 @@ impl ApplyCostEstimator {
         if was_surprised { seconds } else { seconds.min(plausible) }
     }
 
-    /// The factor by which the sums have decayed since their last update.
+    /// Returns the factor by which the sums of earlier measurements have decayed since their last update.
     fn weight(&self, now: Instant) -> f64 {
         let age = self.updated.map_or(Duration::ZERO, |updated| now.saturating_duration_since(updated));
         (-age.as_secs_f64() / self.memory.as_secs_f64()).exp()

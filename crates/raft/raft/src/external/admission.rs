@@ -34,7 +34,8 @@ impl<A: App> RunningMember<A> {
         self.check_stores(&self.store.as_ref()?.report()).err()
     }
 
-    /// Whether a connected voter has reported that its store is the one that it had before.
+    /// Whether a connected voter has reported its block store as recognised: the same store that the voter had before
+    /// its start.
     pub(crate) fn has_recognised_peer(&self) -> bool {
         self.peers()
             .iter()

@@ -7,7 +7,7 @@ use bytes::Bytes;
 /// An unencoded copy of a command. The proposing member applies it instead of decoding and verifying the command again.
 pub type OriginalCommand = Box<dyn Any + Send>;
 
-/// A committed command.
+/// A committed command in its encoded form, as the member passes it to its block store.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct EncodedCommand {

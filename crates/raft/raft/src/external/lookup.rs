@@ -24,7 +24,7 @@ pub(crate) fn snapshot_for<A: App>(app: &A, purpose: SnapshotPurpose) -> Option<
     app.external_data()?.snapshot_for(app, purpose)
 }
 
-/// The settings that a store shares with its member.
+/// The member's settings that also apply to its block store.
 #[derive(Clone, Copy)]
 pub(crate) struct StoreLimits {
     pub(crate) request_timeout: Duration,

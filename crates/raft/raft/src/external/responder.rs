@@ -76,5 +76,5 @@ impl PeerResponder {
     }
 }
 
-/// A response is dropped if the peer hasn't repeated its request for this long.
+/// This member gives up a response in progress if the peer hasn't repeated its request for this long.
 const SILENCE_MAX: Duration = Duration::from_secs(10);

@@ -119,7 +119,7 @@ impl<const MIN: usize, const MAX: usize> RequestHistory<MIN, MAX> {
         }
     }
 
-    /// Appends a record as it is, and evicts nothing.
+    /// Appends a request record to the history without evicting older records.
     pub(super) fn append(&mut self, record: Record) {
         self.numbers.insert(record.id.clone(), self.next());
         self.reply_bytes += record.reply_bytes();
@@ -174,7 +174,7 @@ impl Record {
     }
 }
 
-// These limits are part of the log's format: members with different values would diverge.
+// The limits of the request history below are part of the log's format: members with different values would diverge.
 const RECORDS_MIN: usize = 100_000;
 const RECORDS_MAX: usize = 3_000_000;
 /// The maximum number of evictions for each new record. So the history shrinks after a burst, and no commit has many

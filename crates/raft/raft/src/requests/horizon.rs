@@ -40,6 +40,6 @@ impl RetentionHorizon {
     }
 }
 
-// The documentation of `Deduplicated` states these numbers.
+// If you change the two constants below, also update the documentation of `Deduplicated`, which states their values.
 const RETENTION_MIN: Duration = Duration::from_secs(60);
 const RETENTION_TIMEOUTS: u32 = 6;

@@ -76,7 +76,7 @@ impl MemberTypeSchema {
         (observed, move || result.lock().clone())
     }
 
-    /// Replaces the member's snapshot, after recording its types.
+    /// Replaces the member's snapshot file, after recording the types of the snapshot's items.
     pub(crate) fn write_snapshot(
         &self,
         files: &dyn FileStore,

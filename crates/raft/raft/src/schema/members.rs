@@ -64,7 +64,8 @@ impl MemberTypes {
         }
     }
 
-    /// Presumes that the other members have the same type as `member`, through which this member joins its group.
+    /// Presumes that the other members have the same command type as `member`, through which this member joins its
+    /// group.
     pub(crate) fn presume_as(&self, member: NodeId) {
         let shape = self.table.lock().record.known.get(&member).cloned();
         self.presume(shape);
@@ -136,7 +137,8 @@ impl MemberTypes {
         shapes
     }
 
-    /// The record that the file must contain; `None` if no file is needed.
+    /// Returns the record that the file `member-types` must contain; `None` if the record is empty, so that no file is
+    /// needed.
     pub(crate) fn record(&self) -> Option<MemberTypesRecord> {
         Some(self.table.lock().record.clone()).filter(|record| *record != MemberTypesRecord::default())
     }

@@ -18,7 +18,8 @@ pub(super) enum SampledType {
     Other(&'static str),
 }
 
-/// The sample that a type gets if it deserializes a string or bytes.
+/// The sample input that the type tracer gives to a type whose `Deserialize` implementation asks for a string or for
+/// bytes.
 #[derive(Clone, Copy)]
 pub(super) struct SampleValue {
     pub(super) text: &'static str,

@@ -31,7 +31,7 @@ pub(crate) trait FileStore: Display + Send + Sync {
         None
     }
 
-    /// The delays that a simulation has set.
+    /// Returns the artificial storage delays that a simulation has set, if any.
     fn delays(&self) -> Option<DelayFn> {
         None
     }

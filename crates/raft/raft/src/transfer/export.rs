@@ -176,7 +176,7 @@ impl<A: App> SnapshotExport<A> {
     }
 }
 
-/// Waits until the peer asks for something else, or falls silent.
+/// Waits until the peer sends a chunk request other than `fetch`, or sends none for `SILENCE_MAX`.
 async fn until_unwanted(requests: &mut watch::Receiver<ChunkRequest>, fetch: ChunkRequest) {
     while let Ok(Ok(())) = timeout(SILENCE_MAX, requests.changed()).await {
         if *requests.borrow() != fetch {

@@ -118,7 +118,7 @@ pub(crate) struct SnapshotRecords {
     pub(crate) last_failure: Option<Instant>,
 }
 
-/// The content of a `CheckedApp`'s database.
+/// The content of the simulated database of a `CheckedApp`.
 #[derive(Clone, Default)]
 pub(crate) struct DatabaseContents {
     count: usize,
@@ -128,7 +128,8 @@ pub(crate) struct DatabaseContents {
 
 type EncodedRequests = Arc<BTreeMap<u64, Vec<u8>>>;
 
-/// The state that outlasts a member's process, in addition to its storage.
+/// The state of a simulated member's application that outlasts the member's process, and is kept outside its Raft
+/// storage.
 #[derive(Default)]
 pub(crate) struct PersistedState {
     /// Whether the `CheckedApp` acts as a database.
@@ -149,7 +150,7 @@ pub(crate) struct CheckedApp {
     persisted: Arc<Mutex<PersistedState>>,
     replica: AppInstance,
     twin: AppInstance,
-    /// The batches that `replica` has applied since its start or its last restore.
+    /// The batches that `replica` has applied since its start or its last restore, each as a range of command numbers.
     batches: Vec<RangeInclusive<usize>>,
     requests: EncodedRequests,
     /// The invariant to report as violated if `replica` and `twin` differ.
@@ -262,7 +263,7 @@ impl CheckedApp {
 impl App for CheckedApp {
     /// The real command's ticket in the ledger, the application version that it needs, and padding that fills the log.
     type Command = (usize, u32, String);
-    /// The count of applied commands, including this one.
+    /// The number of commands applied so far, including the one that gets this reply.
     type Reply = usize;
 
     fn apply(&mut self, _: Self::Command) -> usize {

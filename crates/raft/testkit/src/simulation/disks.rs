@@ -9,7 +9,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
 pub(crate) struct SimulatedDisks {
-    /// Whether this run damages log entries.
+    /// Whether this simulation run injects damage into the members' log entries.
     pub(crate) damages_logs: bool,
     pub(crate) storages: Mutex<BTreeMap<NodeId, MemoryStorage>>,
     rng: Mutex<StdRng>,

@@ -108,7 +108,8 @@ impl AppReplayChecks<'_> {
         })
     }
 
-    /// Applies the commands that `copy` lacks in one transaction.
+    /// Applies, in one transaction, the run's commands that `copy` hasn't committed yet, and compares the result with
+    /// the reference copy.
     fn catch_up(&self, copy: &mut AppInstance) -> Result<(), InvariantViolation> {
         if copy.committed < self.count {
             self.apply(copy, self.count)?;

@@ -74,7 +74,7 @@ impl Invariant {
         InvariantViolation { invariant: self, finding: finding.to_string() }
     }
 
-    /// Runs `work`. A panic in it violates this invariant.
+    /// Runs `work`, and reports a panic in it as a violation of the invariant `self`.
     pub(crate) fn catching<T>(
         self,
         work: impl FnOnce() -> Result<T, InvariantViolation>,

@@ -13,14 +13,15 @@ use crate::simulation::failure::{Invariant, InvariantViolation};
 pub(crate) struct CommandLedger {
     /// Each submitted command with its outcome. Its index in this list is called its ticket.
     commands: Vec<(Vec<u8>, CommandOutcome)>,
-    /// The tickets, in the order in which their commands were first applied.
+    /// The indexes into `commands` (tickets), in the order in which those commands were first applied.
     order: Vec<usize>,
     /// The log index of each command in `order`.
     indexes: Vec<LogIndex>,
     /// The tickets whose commands must be applied directly after that of the previous ticket, because both belong to
     /// one `append_entries` call.
     joined: BTreeSet<usize>,
-    /// The highest command count in any response.
+    /// The highest number of applied commands that any reply or read has shown to a client. A later read must see at
+    /// least as many.
     pub(crate) responded: usize,
 }
 
@@ -32,7 +33,7 @@ enum CommandOutcome {
 }
 
 impl CommandLedger {
-    /// Records a new command, and returns its ticket.
+    /// Records a newly submitted command, and returns its ticket: its index in the ledger.
     pub(crate) fn submit(&mut self, command: Vec<u8>) -> usize {
         self.commands.push((command, CommandOutcome::Open));
         self.commands.len() - 1

@@ -105,7 +105,7 @@ pub(crate) struct AppInstance {
     /// Declared before `open`, so that the application is dropped before the storage that `open` owns.
     pub(crate) app: Box<dyn TypeErasedApp>,
     open: Box<OpenAppFn>,
-    /// The count of commands at the last commit.
+    /// The number of commands that this copy had applied at its last database commit.
     pub(crate) committed: usize,
     synced: usize,
 }

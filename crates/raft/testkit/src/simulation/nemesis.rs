@@ -27,7 +27,7 @@ pub(crate) async fn make_faults(run_state: Arc<SimulationRunState>) {
     }
 }
 
-/// Makes all snapshots fail for a while.
+/// Simulates full disks by making all snapshots fail for a while.
 async fn fill_disks(run_state: Arc<SimulationRunState>) {
     run_state.checker.snapshots.lock().are_failing = true;
     run_state.outage().await;

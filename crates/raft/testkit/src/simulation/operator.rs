@@ -127,7 +127,8 @@ impl<'a> SimulatedOperator<'a> {
         Ok(())
     }
 
-    /// Checks after a while that no late request has undone a change, and that no member was removed.
+    /// Waits for a while, and then checks that the voters are exactly `voters`: no late request has undone a membership
+    /// change, and no member was removed.
     async fn expect_voters(&self, voters: &BTreeSet<NodeId>) -> Result<(), InvariantViolation> {
         self.run_state.outage().await;
         let members = self.retry_until_done("listing the members", async |node| node.members().await).await?;

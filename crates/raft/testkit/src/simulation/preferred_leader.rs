@@ -45,7 +45,7 @@ pub(crate) async fn check_leader_stays(run_state: &SimulationRunState) -> Result
     Err(Invariant::Prefers.broken(format_args!("without a fault, leadership moved from {before:?} to {after:?}")))
 }
 
-/// The highest priority of a member, unless all have the same.
+/// Returns the highest leader priority among the members; `None` if all members have the same priority.
 fn highest_of_unequal(run_state: &SimulationRunState) -> Option<i32> {
     let all = Vec::from_iter(run_state.members.lock().iter().map(|id| run_state.priorities.of(*id)));
     all.iter().max().copied().filter(|highest| all.iter().any(|other| other != highest))

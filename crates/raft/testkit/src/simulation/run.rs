@@ -108,7 +108,7 @@ async fn play(run_state: &Arc<SimulationRunState>) -> Result<(), InvariantViolat
 /// The recovery period after the fault phase. Once it is over, every request must succeed.
 const REST: Duration = Duration::from_secs(2);
 
-/// How long a leader waits after it failed to write a snapshot for a peer.
+/// How long a leader waits before it tries again after it failed to write a snapshot for a peer.
 const TRANSFER_PAUSE: Duration = Duration::from_secs(5);
 
 const RUN_TIME_MAX: Duration = Duration::from_secs(120);

@@ -48,7 +48,7 @@ pub(crate) struct SimulationRunState {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum ProcessFault {
     Crash,
-    /// A crash that can also happen after the fault phase.
+    /// Kills and restarts the process like `Crash`, but isn't ignored once the run's fault injection phase has ended.
     Restart,
     PowerCut {
         after_changes: u32,

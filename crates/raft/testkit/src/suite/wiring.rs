@@ -11,7 +11,7 @@ use blockraft_transport::{Bulk, PeerAddress, SendError, Transport};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-/// The state of the test's links. Each pair is a source and a target.
+/// The state of the network links between the test's members. Each pair of ids is a link's source and its target.
 #[derive(Default)]
 pub(crate) struct TestLinks {
     pub(crate) cut: Vec<(NodeId, NodeId)>,

@@ -134,7 +134,8 @@ impl fmt::Display for CarError {
 }
 
 impl core::error::Error for CarError {
-    /// The problem is already part of the message, so the source is the problem's own cause.
+    /// Returns the cause of the `CarProblem` and not the problem itself, whose text is already part of this error's
+    /// message.
     fn source(&self) -> Option<&(dyn core::error::Error + 'static)> {
         self.problem.source()
     }
@@ -150,7 +151,7 @@ pub enum CarProblem {
         /// The part that is cut off.
         inside: CarPart,
     },
-    /// A length is too large, or isn't in the shortest varint form.
+    /// The length prefix of a header or section is too large, or isn't in the shortest varint form.
     #[error("no valid length of {of}; the file is damaged or not a CAR file")]
     Length {
         /// The part of the file whose length prefix is invalid.
@@ -163,7 +164,7 @@ pub enum CarProblem {
     HeaderTooLong {
         /// The header length that the file declares.
         bytes: u64,
-        /// The limit.
+        /// The maximum header length allowed, in bytes.
         bytes_max: usize,
     },
     /// A header that isn't dag-cbor.
@@ -172,19 +173,19 @@ pub enum CarProblem {
     /// A header without a version or roots.
     #[error("the header lacks {lacking}; the file is damaged or not a CAR file")]
     HeaderLacks {
-        /// The missing part.
+        /// The name of the header field that is missing.
         lacking: &'static str,
     },
     /// A root CID uses an unsupported hash function.
     #[error("the root {cid} has a hash function that isn't supported here; export another root")]
     ForeignRoot {
-        /// The root.
+        /// The root CID with the unsupported hash function.
         cid: UnsupportedHashCid,
     },
     /// A version other than 1 and 2, or other than 1 inside of version 2.
     #[error("CAR version {version} isn't supported here; export the file as version 1")]
     Version {
-        /// The version.
+        /// The unsupported version number that the file declares.
         version: i128,
     },
     /// The version 2 header gives an impossible range for the data, as in unfinished files.
@@ -200,13 +201,13 @@ pub enum CarProblem {
     SectionTooLong {
         /// The section length that the file declares.
         bytes: u64,
-        /// The limit, including an allowance for the CID.
+        /// The maximum section length in bytes: the block size limit plus an allowance for the CID.
         bytes_max: usize,
     },
     /// A section is empty, although every section must have a CID.
     #[error("an empty section; the file is damaged, or has zeros as padding: cut padding off at this byte")]
     EmptySection,
-    /// A nonzero byte follows the padding.
+    /// A nonzero byte follows the zero padding at the end of the sections.
     #[error("non-zero bytes after the padding; the file is damaged")]
     BehindPadding,
     /// The caller called `finish` while decoded items were still unread.

@@ -120,7 +120,8 @@ impl DirectoryBuilder {
                 DirectorySizeMethod::Block => bytes.len() <= profile.directory_bytes_max,
             };
             if fits {
-                // Sizes may come from untrusted blocks, so a sum above 64 bits must not panic.
+                // Add with saturation: the entries' sizes may come from untrusted blocks, and an overflow must not
+                // panic.
                 let below = entries.values().fold(0_u64, |sum, (_, size)| sum.saturating_add(*size));
                 return Ok(BuiltUnixFsNode::single(&unixfs_options, bytes, below));
             }
@@ -139,7 +140,8 @@ pub fn symlink(profile: &UnixFsProfile, target: impl Into<Bytes>) -> BuiltUnixFs
     symlink_with(&UnixFsOptions::new(*profile), target, Metadata::NONE)
 }
 
-/// As [`symlink`], with more options and a modification time. As in Kubo, a link has no mode.
+/// As [`symlink`], but takes the full `UnixFsOptions` and stores a modification time. As in Kubo, a symlink has no
+/// mode.
 #[must_use]
 pub fn symlink_with(unixfs_options: &UnixFsOptions, target: impl Into<Bytes>, metadata: Metadata) -> BuiltUnixFsNode {
     let message = UnixFs { data: Some(target.into()), modified: metadata.modified, ..UnixFs::new(UnixFsKind::Symlink) };

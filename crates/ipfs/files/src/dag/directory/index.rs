@@ -17,7 +17,8 @@ use crate::dag::node::ReadNodeError;
 pub struct DirectoryIndex {
     /// The name and CID of every link, concatenated.
     bytes: Vec<u8>,
-    /// Sorted by bucket and name. Equal names keep the order of the block.
+    /// The offsets of each link in `bytes`, sorted by HAMT bucket and name. Links with equal names keep their order in
+    /// the block.
     links: Vec<LinkOffsets>,
     /// For a HAMT shard, its position in the trie and the number of hash bits that select a bucket. `None` for an
     /// unsharded directory.
@@ -43,7 +44,7 @@ pub enum LinkTarget {
     Shard(DirectoryNode),
 }
 
-/// Offsets into [`DirectoryIndex::bytes`].
+/// The offsets of one link's name and CID in [`DirectoryIndex::bytes`].
 #[derive(Clone, Copy, Debug)]
 struct LinkOffsets {
     /// The link's HAMT bucket; zero in an unsharded directory.
@@ -113,7 +114,7 @@ impl DirectoryIndex {
         link.cid(&self.bytes).map(LinkTarget::Entry)
     }
 
-    /// The mode and time in the block.
+    /// The mode and modification time stored in the directory's block.
     #[must_use]
     pub const fn metadata(&self) -> Metadata {
         self.metadata
@@ -133,13 +134,13 @@ impl DirectoryIndex {
 }
 
 impl DirectoryNode {
-    /// The first block of a directory.
+    /// Identifies the root block of the directory `cid`.
     #[must_use]
     pub const fn root(cid: Cid) -> Self {
         Self { cid, position: ShardPosition::ROOT }
     }
 
-    /// The block.
+    /// The CID of the directory block.
     #[must_use]
     pub const fn cid(&self) -> &Cid {
         &self.cid

@@ -42,7 +42,7 @@ pub struct DirectoryLookup {
 /// Names are unique: of entries with the same name, only the first is listed, as a [`DirectoryLookup`] finds the first.
 #[derive(Clone, Debug)]
 pub struct Listing {
-    /// The pending items, with the next one on top.
+    /// The entries and shards that have yet to be listed, with the next one on top.
     stack: Vec<DirectoryListingItem>,
     blocks_ahead: usize,
 }

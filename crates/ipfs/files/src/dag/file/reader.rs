@@ -50,7 +50,7 @@ pub struct FileReader {
     /// The unread DAG nodes that overlap the requested range, with the next one on top.
     stack: Vec<FilePart>,
     blocks_ahead: usize,
-    /// The total size of the supplied blocks on the stack.
+    /// The total size in bytes of the blocks that the caller has supplied for nodes on `stack`.
     given_bytes: usize,
 }
 
@@ -140,7 +140,7 @@ impl FileReader {
         }
     }
 
-    /// The memory used by links, and by blocks that arrived before they are needed.
+    /// The bytes of memory that the reader uses for unread links, and for blocks that arrived before they are needed.
     #[must_use]
     pub(crate) const fn held_bytes(&self) -> usize {
         self.given_bytes + self.stack.len() * size_of::<FilePart>()

@@ -20,7 +20,7 @@ pub(super) struct PartialFileTree {
 
 #[derive(Clone, Debug)]
 struct UnfinishedFileNode {
-    /// The maximum number of levels of nodes from here down. At 1, all children are leaves.
+    /// The maximum height of the subtree rooted at this node, not counting its leaves. At 1, all children are leaves.
     height: usize,
     children: Vec<ChildLink>,
 }

@@ -52,7 +52,7 @@ pub enum ParsePathError {
     /// A `%` without two hexadecimal digits after it.
     #[error("bad percent-encoding in {path:?}")]
     Percent {
-        /// The path below the root.
+        /// The part of the path after the root CID, which contains the bad `%`.
         path: String,
     },
     /// A `..` leads above the root.
@@ -96,7 +96,8 @@ impl FromStr for ContentPath {
             (Some(cid), Some(space)) if space.eq_ignore_ascii_case("ipfs") => {
                 match root(&cid.to_ascii_lowercase()) {
                     Ok(root) => Ok(Self { root, names: names(path, NameEncoding::Percent)? }),
-                    // A host such as `gateway.ipfs.io` has the root in the path.
+                    // The first label of the host isn't a CID, as in `gateway.ipfs.io`, so this is a path gateway: take
+                    // the root from the URL's path.
                     Err(_) if path.starts_with("/ipfs/") || path.starts_with("/ipns/") => {
                         from_root(below_namespace(path)?, NameEncoding::Percent)
                     }

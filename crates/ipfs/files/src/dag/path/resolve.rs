@@ -49,7 +49,7 @@ pub enum ResolveError {
     /// A directory has no entry for a path segment.
     #[error("no {:?} in {directory}", String::from_utf8_lossy(name))]
     Absent {
-        /// The directory.
+        /// The CID of the directory that has no entry of this name.
         directory: Box<Cid>,
         /// The missing name.
         name: Bytes,
@@ -57,7 +57,7 @@ pub enum ResolveError {
     /// A path segment can't be looked up, because its parent is a file or a damaged directory.
     #[error("can't look for {:?}", String::from_utf8_lossy(name))]
     Directory {
-        /// The name.
+        /// The path segment that couldn't be looked up.
         name: Bytes,
         /// The cause.
         source: Box<ReadDirectoryError>,
@@ -65,9 +65,9 @@ pub enum ResolveError {
     /// A path segment can't be looked up, because its parent isn't dag-pb (dag-cbor, for example).
     #[error("can't look for {:?} in {cid}: paths can't be resolved through codec {}", String::from_utf8_lossy(name), cid.codec())]
     Codec {
-        /// The block.
+        /// The CID of the parent block, which isn't dag-pb.
         cid: Box<Cid>,
-        /// The name.
+        /// The path segment that couldn't be looked up.
         name: Bytes,
     },
 }

@@ -44,7 +44,7 @@ pub enum CommitNoticeAction {
 
 #[derive(Debug, Default)]
 struct PeerNoticeState {
-    /// The term and read round of the last heartbeat.
+    /// The term and read round of the last heartbeat for this peer.
     round: Option<(Term, ReadRound)>,
     /// When the last commit notice for this peer was issued; `None` if an append has followed it.
     noticed_at: Option<Duration>,
@@ -56,7 +56,7 @@ struct PeerNoticeState {
 #[derive(Debug)]
 struct DelayedCommitNotice {
     notice: CommitNotice,
-    /// Whether the notice was already held at the last check for overdue notices.
+    /// Whether this commit notice was already being delayed at the previous check for overdue notices.
     is_overdue: bool,
 }
 

@@ -67,7 +67,7 @@ impl WriteRoundSchedule {
         InFlightRoundWrites { epoch: self.epoch, writes }
     }
 
-    /// Ends a round.
+    /// Records that a round has finished, so that its writes no longer count as open.
     pub const fn end(&mut self, round: InFlightRoundWrites) {
         if round.epoch == self.epoch {
             self.open = self.open.saturating_sub(round.writes);

@@ -110,7 +110,7 @@ impl<P: Payload> PayloadExchange<P> {
         self.view.members().map(lag).collect()
     }
 
-    /// Deleted blocks waiting for log compaction.
+    /// The number of deleted blocks whose payloads are kept until the log is compacted.
     #[cfg(test)]
     pub(crate) fn ledger_held(&self) -> usize {
         self.ledger.held_back().map_or(0, |(_, blocks)| blocks)

@@ -82,8 +82,8 @@ impl<P: Payload> PayloadExchange<P> {
             self.exports.close_keeping(delete, &mut self.out);
         }
         self.exports.close_interrupted_keeping(self.eviction.wanted(), &mut self.out);
-        // Count only applied entries: others stay in the log anyway, and may be waiting for the very member receiving
-        // the snapshot.
+        // When measuring how much log an export retains, count only applied entries. Unapplied ones stay in the log
+        // anyway, and may be waiting for the member that is receiving the snapshot.
         let written = |pinned| self.log.bytes_between(pinned, self.applied);
         self.exports.tick((self.now, self.applied, &self.config), written, &mut self.out);
         self.importing(SnapshotImport::tick);

@@ -10,14 +10,14 @@ use crate::payloads::ledger::staging::StagingCharge;
 use crate::payloads::status::LeaseCounts;
 use crate::payloads::ticket::CatalogQueryId;
 
-/// The purpose of a lease.
+/// The kind of operation that holds a lease on a block, which prevents the block's reclamation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LeaseHolder {
-    /// A put or a proposal.
+    /// The lease is held by a put or a proposal.
     Proposer,
     /// An entry that is waiting for payloads, or has been admitted but not yet appended.
     Gate,
-    /// A read.
+    /// The lease is held by a read of the block.
     Reader,
     /// An import or a transfer of a snapshot.
     Transfer,
@@ -26,13 +26,13 @@ pub enum LeaseHolder {
 /// The component waiting for a payload to be durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PayloadWaiter {
-    /// The dissemination of a put at this node.
+    /// A put at this node, which is replicating its payload to the peers.
     Put,
     /// A peer waiting for the receipt of a push.
     Receipt { to: NodeId, ticket: RemoteRequestId },
     /// The write of a block that is inlined in an applied entry.
     Inline(InlineBodyId),
-    /// A fetch or a repair.
+    /// A fetch of the payload from a peer, or a repair of the local copy.
     Fetch,
     /// A write that only tests for free space.
     Probe,
@@ -45,16 +45,19 @@ pub(super) struct LedgerRecord<P> {
     pub(super) leases: LeaseCounts,
     pub(super) log_entries: u32,
     pub(super) row: CatalogVisibility,
-    /// The delete entry that must be compacted before the block may be reclaimed.
+    /// The index of the last log entry that deleted the block. The log must be compacted past it before the block may
+    /// be reclaimed.
     pub(super) held_until: LogIndex,
     pub(super) staged_since: Option<u64>,
-    /// Before this tick, a durable copy counts as intact. Later, the store must compare the copy with a new payload.
+    /// Before this tick, a durable copy is assumed to be intact. If the same payload arrives later, the store must
+    /// compare the copy with it.
     pub(super) trusted_until: u64,
     pub(super) grace: GracePeriodState,
     /// Whether the store may have bytes of the block although it hasn't reported any: a log entry referenced the block,
     /// or a write failed half-way.
     pub(super) is_suspected: bool,
-    /// The payload to write after the current operation. Boxed, since it is rare and would enlarge every record.
+    /// The payload to write once the store operation in progress on this block has ended. Boxed, since it is rare and
+    /// would enlarge every record.
     pub(super) again: Option<Box<(P, ExistingCopyPolicy)>>,
     pub(super) waiters: SmallVec<PayloadWaiter, 1>,
     pub(super) check: Option<CatalogQueryId>,

@@ -17,10 +17,10 @@ pub(super) struct StagingBudget {
     bytes_max: u64,
 }
 
-/// How a staged block is accounted for.
+/// Whether a staged block counts towards the limits of the staging area.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum StagingCharge {
-    /// The block counts towards the limits, with this length.
+    /// The block counts towards the limits of the staging area, with this length in bytes.
     Counted(u32),
     /// The block was already in the store when it became staged, and doesn't count because the limits are reached.
     Surplus,

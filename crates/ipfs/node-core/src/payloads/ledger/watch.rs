@@ -32,7 +32,7 @@ impl<P: Payload> BlockLedger<P> {
         before < out.len()
     }
 
-    /// The last delete entry whose blocks wait for compaction.
+    /// Returns the index of the last log entry whose deleted blocks are kept until the log is compacted.
     pub(crate) fn last_delete(&self) -> Option<LogIndex> {
         self.held.last_key_value().map(|(index, _)| *index)
     }

@@ -133,8 +133,8 @@ impl CheckpointCheckResult {
         others.any(|found| found.checkpoint.begun < round.tier.changed || found.base.is_none())
     }
 
-    /// Whether a checkpoint is kept although there are enough newer ones: the newest intact one, the spare, and the
-    /// last one from before a loss of blocks. A purge drops these too.
+    /// Whether a checkpoint is kept although there are enough newer ones: the newest intact one, the spare (which
+    /// builds on a different catalog dump), and the last one from before a loss of blocks. A purge drops these too.
     pub(super) fn keeps(&self, round: &TieringTaskRound<'_>, begun: CommandPosition) -> bool {
         let intact = self.found.iter().find(|found| found.base.is_some());
         // Keep both the newest checkpoint that isn't known to lack blocks and the newest such intact one. An unreadable

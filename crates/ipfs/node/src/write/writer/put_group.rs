@@ -51,7 +51,7 @@ struct PutItem {
 #[derive(Default)]
 struct AdmittedPuts {
     items: Vec<PutItem>,
-    /// The write machine and the next step of each item.
+    /// For each of `items`, its write state machine and that machine's next step.
     machines: Vec<(WriteMachine, WriteStep)>,
 }
 
@@ -75,7 +75,8 @@ impl CommandWriter {
                 request_id: request_id.map(|request_id| request_id.plus(index as u64)),
                 block,
             };
-            // A block above the node's limit isn't grouped, so that only this block is refused.
+            // Keep a block that exceeds the node's size limit out of the groups, so that its refusal doesn't affect
+            // other blocks.
             let is_small = |length: usize| length <= SMALL_BYTES_MAX && self.limits.blocks.check(length as u64).is_ok();
             let (small, long): (Vec<PutItem>, Vec<PutItem>) =
                 blocks.into_iter().enumerate().map(item).partition(|item| is_small(item.block.bytes().len()));
@@ -130,7 +131,8 @@ impl CommandWriter {
         self.put_group(reader, items, copies, begun).await
     }
 
-    /// Admits and performs the puts of a group. `copies` has the state of each block's copy, and is empty for new blocks.
+    /// Acquires one write permit for a group of puts, and performs them. `copies` has the state of each block's local
+    /// copy, and is empty if the blocks are new.
     async fn put_group(
         &self,
         reader: &BlockReader,
@@ -233,8 +235,8 @@ impl CommandWriter {
         (round, Some(hold), open)
     }
 
-    /// Takes the remaining steps of a put separately. `open` is the put's handle in the data plane, if its group has
-    /// replicated blocks.
+    /// Runs the remaining steps of one put, independently of its group. `open` is the put's handle in the data plane,
+    /// if the group has replicated its blocks.
     async fn go_on(
         &self,
         (mut machine, mut step): (WriteMachine, WriteStep),

@@ -16,11 +16,12 @@ use crate::read::reader::BlockReader;
 type PutsAndCommand = (Result<(), WriteError>, Option<Result<CompletedWrite, WriteError>>);
 
 impl CommandWriter {
-    /// Puts blocks with consecutive request ids from `request_id`, and executes a command with the id after them.
-    /// Usually the command shares the entry of the last put, but the command may be applied without a put, or before
-    /// it.
+    /// Puts `blocks` with consecutive request ids from `request_id`, and executes `command` with the next id. The
+    /// command usually shares the log entry of the last put, but it may be applied before a put, or although a put
+    /// fails.
     ///
-    /// Returns the first error of a put, and the result of the command, unless that error came before the command began.
+    /// Returns the first error of any put, and the command's result. The latter is `None` if a put failed before the
+    /// command began.
     pub(crate) fn put_all_before<'a>(
         &'a self,
         reader: &'a BlockReader,

@@ -22,11 +22,12 @@ use tracing::{info, warn};
 use crate::peers::proposer::BatchProposer;
 use crate::runtime;
 
-/// Returns once the newest version is committed, or the queue is closed. Commands wait in `gathered` and in the queue.
+/// Raises the cluster version to the newest one, and returns once that is committed or the queue is closed. Meanwhile,
+/// commands wait in `gathered` and in the queue.
 ///
-/// A leader proposes the raise at once. Another node proposes it only if it has a command, since the leader may run
-/// 0.7.0, or this node may be behind. After a failure, the waiting commands are refused through `tell`,
-/// and retry until their timeouts.
+/// A leader proposes the raise at once. Another node proposes it only if a command is waiting, since the leader may run
+/// release 0.7.0, or this node may be behind. After a failure, the waiting commands are refused through `tell`, and
+/// retry until their timeouts.
 pub(super) async fn raise_version<T>(
     queue: &mut mpsc::Receiver<QueuedCommand<T>>,
     gathered: &mut Vec<QueuedCommand<T>>,

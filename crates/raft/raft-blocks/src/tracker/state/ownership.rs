@@ -47,7 +47,8 @@ impl OwnershipRecord {
         format!("{LABEL_START}{} member {} claim {}{mark}", member.group, member.member, self.claims + 1)
     }
 
-    /// Whether an untracked file may be the only copy of a block that the caller wants.
+    /// Whether the store's untracked files must not be deleted, because one of them may be the only copy of a block
+    /// that the user wants to keep.
     pub(crate) const fn protects_untracked(&self) -> bool {
         self.is_adopting || !self.may_delete_untracked
     }
@@ -65,8 +66,8 @@ pub(crate) fn group_of(label: &str) -> Option<&str> {
     label.strip_prefix(LABEL_START)?.split(' ').next()
 }
 
-/// Whether the label's member last started with `take_over_store`. If that member loses its directory, the option is
-/// probably still set, so it is ignored for a store with such a label.
+/// Whether the member that wrote this store label last started with `take_over_store`. If that member loses its
+/// directory, the option is probably still set, so the option is ignored for a store with such a label.
 pub(crate) fn is_taken_over(label: &str) -> bool {
     label.ends_with(TAKEN_OVER)
 }
@@ -82,8 +83,8 @@ pub(crate) struct StoreOwnership {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum StoreOwnershipVerdict {
-    /// The store is the member's own. This is also the verdict without a member, and if the saved states contain the
-    /// blocks.
+    /// The store is the member's own. This verdict also applies while no member is attached, and if the member's saved
+    /// states contain the blocks themselves.
     #[default]
     Recognised,
     /// The store has no ownership label, and hasn't yet been checked for the blocks that it should have.

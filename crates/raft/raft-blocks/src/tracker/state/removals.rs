@@ -11,7 +11,7 @@ pub(crate) struct PendingBlockRemovals {
     pub(crate) saving: BoundedMultihashSet,
     /// Deleted blocks that no saved state lists any more, and that haven't been considered for removal since.
     pub(crate) saved: BoundedMultihashSet,
-    /// Where the scan of all deleted keys continues.
+    /// The position of the scan that looks through all deleted keys for files to remove; `None` if no scan is due.
     pub(crate) scan: Option<RemovalScan>,
     /// Whether the saved state still lists already removed files as due for removal. The next start would delete them
     /// again, even if someone has put them back in order to adopt them.
@@ -66,7 +66,8 @@ impl PendingBlockRemovals {
         }
     }
 
-    /// Records that `key` was removed from the list.
+    /// Records that `key` was removed from the block list. With `needs_save`, its file must stay until the member has
+    /// saved its state.
     pub(crate) fn add(&mut self, key: &Key, needs_save: bool) {
         let set = if needs_save { &mut self.unsaved } else { &mut self.saved };
         set.insert(multihash_of(key));
