@@ -139,7 +139,7 @@ mod tests {
         let names = |ci: Ci| Vec::from_iter(ci.steps().iter().map(|step| step.name)).join(" ");
         assert_eq!(
             names(Ci { quick: true, ..Ci::default() }),
-            "fmt tidy deps bare features providers lock clippy sim test"
+            "fmt tidy deps light-deps features providers lock clippy sim test"
         );
         assert_eq!(names(Ci { only: vec!["seeds".to_owned()], ..Ci::default() }), "seeds");
     }

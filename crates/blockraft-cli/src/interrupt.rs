@@ -97,7 +97,7 @@ fn listen() -> io::Result<oneshot::Receiver<i32>> {
         let Some(signal) = signals.next().await.flatten() else { return };
         if tell.send(signal).is_ok() {
             // `timeout` and some shells send one interruption twice: to the process, and to its group.
-            sleep(ECHO_TIME).await;
+            sleep(DUPLICATE_SIGNAL_WINDOW).await;
             IS_FATAL.store(true, Ordering::SeqCst);
             // Limit the time for cleanup, then exit anyway: the command may be blocked, for example on a full pipe.
             sleep(CLEAN_UP_TIME_MAX).await;
@@ -131,7 +131,7 @@ static IS_FATAL: LazyLock<Arc<AtomicBool>> = LazyLock::new(|| Arc::new(AtomicBoo
 static IMPORTER: OnceLock<Client> = OnceLock::new();
 
 /// A second signal within this time is treated as a duplicate of the first.
-const ECHO_TIME: Duration = Duration::from_millis(200);
+const DUPLICATE_SIGNAL_WINDOW: Duration = Duration::from_millis(200);
 
 /// The maximum time for cleanup after a signal. Slightly longer than a client waits for its imports to end.
 const CLEAN_UP_TIME_MAX: Duration = Duration::from_secs(6);

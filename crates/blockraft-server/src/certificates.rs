@@ -107,7 +107,7 @@ pub enum CertificateError {
         path: PathBuf,
     },
     /// There is no previous CA to drop.
-    #[error("no previous certificate authority is still trusted")]
+    #[error("there is no previous certificate authority to drop: only the current one is trusted")]
     NoPredecessor,
     /// Dropping the previous CA would lock out clients that still use its certificates.
     #[error("these clients have a certificate from the old CA: {}", names(clients))]

@@ -166,7 +166,10 @@ fn survey_present(directory: &DataDir, genesis: &Membership) -> Result<DataDirSt
     let log = RecoverySourceLog::open(directory, &stopped, &mut look);
     let log = match bereft {
         Some(left) => left,
-        None => log?.log.load(GROUP)?.ok_or_else(|| anyhow!("the node has never run"))?,
+        None => log?
+            .log
+            .load(GROUP)?
+            .ok_or_else(|| anyhow!("the node has no Raft log, because it has never been started"))?,
     };
     Ok(DataDirStateSummary { cluster: stopped.cluster, remnant: stopped.survey(&log)? })
 }
@@ -218,7 +221,8 @@ pub async fn recover(path: &Path, lost: &BTreeSet<NodeId>) -> Result<RecoveryOut
         (stopped, opened)
     };
     let log = &mut opened.log;
-    let found = log.load(GROUP)?.ok_or_else(|| anyhow!("the node has never run"))?;
+    let found =
+        log.load(GROUP)?.ok_or_else(|| anyhow!("the node has no Raft log, because it has never been started"))?;
     let before = stopped.survey(&found)?;
     let blocks = SegmentStore::open_existing(directory.blocks(), SegmentOptions::default())
         .context("opening the block store")?;

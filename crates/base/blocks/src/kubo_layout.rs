@@ -10,7 +10,7 @@
 //!
 //! let sharding = ShardingScheme::parse(DEFAULT_SHARDING).ok_or("unknown shard function")?;
 //! let empty_directory = "QmUNLLsPACCz1vLxQVkXqqLX5R1X345qqfHbsf67hvA3Nn".parse()?;
-//! assert_eq!(sharding.place(&empty_directory).shard, "X3");
+//! assert_eq!(sharding.block_paths(&empty_directory).shard, "X3");
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 

@@ -60,7 +60,7 @@ pub fn request_rebuild(path: &Path) -> Result<(), anyhow::Error> {
     );
     let remembered = membership_file::read(path).context("reading the file `membership`")?;
     let log = RocksLog::open(directory.log()).context("opening the log")?.load(recover::GROUP)?;
-    let log = log.context("the node has never run")?;
+    let log = log.context("the node has no Raft log, because it has never been started")?;
     ensure!(
         CatalogSource::of(&log, remembered.as_ref(), directory.identity.node).is_some(),
         "nothing was changed, because the log lacks its first entries and the other voters are no quorum: run \

@@ -102,7 +102,7 @@ fn members_that_disagree_form_nothing_and_say_why() {
     let longer = ClusterPlan::new("c", "a:1,b:1,c:1,d:1,e:1", a.secret.clone()).expect("valid");
     for (third, said) in [
         (Member::empty(&longer, 2), "another list"),
-        (Member::empty(&b, 2), "b answers"),
+        (Member::empty(&b, 2), "b responds"),
         (Member::empty(&c, 1), "a copy"),
     ] {
         let round =

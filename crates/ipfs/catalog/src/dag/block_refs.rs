@@ -36,7 +36,7 @@ impl BlockRefs {
     }
 
     /// Whether the block may be pinned as more than one DAG node, that is, under several codecs.
-    pub(crate) fn may_have_twin(&self) -> bool {
+    pub(crate) fn may_have_other_codecs(&self) -> bool {
         self.holders > 1 && !self.linked.is_empty()
     }
 

@@ -242,8 +242,8 @@ impl<'a> DagRecordOverlay<'a> {
     }
 
     /// Whether the block of a pinned DAG node may also be pinned under another codec.
-    pub(crate) fn may_have_twin(&self, dag_node: &DagNodeId) -> Result<bool, ReadRowError> {
-        Ok(self.block_refs(&dag_node.multihash)?.may_have_twin())
+    pub(crate) fn may_have_other_codecs(&self, dag_node: &DagNodeId) -> Result<bool, ReadRowError> {
+        Ok(self.block_refs(&dag_node.multihash)?.may_have_other_codecs())
     }
 
     /// Increments a block's pin count on behalf of a gradual pin. Returns the length of the block.

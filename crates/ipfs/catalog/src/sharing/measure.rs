@@ -190,7 +190,7 @@ impl DagNodeCounter {
         self.size.vertices += 1;
         let block_refs = shares.block_refs(&dag_node.multihash)?;
         let mut is_new_block = true;
-        if block_refs.may_have_twin() {
+        if block_refs.may_have_other_codecs() {
             is_new_block = self.twins.insert(dag_node.multihash);
             for twin in shares.held(dag_node.multihash, &block_refs)? {
                 is_new_block &= !self.is_in_other(shares, twin)?;

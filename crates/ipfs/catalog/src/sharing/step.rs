@@ -288,7 +288,7 @@ impl<'run, 'view> SharedHoldPinStep<'run, 'view> {
         if self.pin.holding == HoldMode::Shared
             && (share.state == DagNodeHoldState::Whole
                 || mark < share.counted_by
-                || self.dag.may_have_twin(dag_node)?)
+                || self.dag.may_have_other_codecs(dag_node)?)
         {
             self.pin.holding = HoldMode::Unmeasured;
         }

@@ -286,7 +286,9 @@ impl<A: fmt::Debug> fmt::Debug for Deduplicated<A> {
 }
 
 fn database(app: &mut impl App) -> io::Result<&mut dyn Database> {
-    app.database().ok_or_else(|| io::Error::other("the application has no database"))
+    app.database().ok_or_else(|| {
+        io::Error::other("request deduplication needs the `Database` of the wrapped `App`, which has none")
+    })
 }
 
 fn table(app: &mut impl App) -> io::Result<&mut dyn RequestTable> {
