@@ -95,7 +95,7 @@ impl<A: App> Inbox<A> {
             Message::Volume { is_full } => self.running.take_volume_report(from.node, is_full),
             Message::AskBlocks { token } => self.running.respond_to_block_query(from, token),
             Message::Blocks { status, answers: in_reply_to } => {
-                self.running.take_block_status(from, status, in_reply_to)
+                self.running.take_block_status(from, status, in_reply_to);
             }
             Message::HandOver { to, .. } if self.running.driver.is_unfit_to_lead(to) => {}
             Message::HandOver { term, to } => self.running.requests.hand_over(term, to),
