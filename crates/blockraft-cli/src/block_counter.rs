@@ -50,7 +50,7 @@ impl BlockCounter {
     }
 
     async fn look(&self, client: &Client, root: &Cid) {
-        // Errors are ignored here, because the pin request itself reports them.
+        // This lookup only feeds the progress display, so ignore its errors: the pin request itself reports failures.
         let pins = client.pin_set().covering(root, None).await.unwrap_or_default().pins;
         let own = pins.iter().find(|found| !found.pin.is_complete && found.pin.root.multihash() == root.multihash());
         match own.and_then(|found| found.progress) {

@@ -196,8 +196,8 @@ pub(crate) fn parse_path(text: &str) -> Result<ContentPath, String> {
         ParsePathError::Cid { text, .. } if text.starts_with("qm") && text.len() == CIDV0_LENGTH => {
             "this looks like a CIDv0 (Qm…) in lower case, but such CIDs are case-sensitive".to_owned()
         }
-        // The text may be a reference name. Some ordinary words are valid multibase and fail only when their bytes are
-        // parsed, so those errors get the hint too.
+        // The text isn't a CID, so hint that it may be a reference name. Some ordinary words are valid multibase and
+        // fail only when their bytes are parsed, so those errors get the hint too.
         ParsePathError::Cid {
             source: source @ (ParseCidError::Text | ParseCidError::Varint | ParseCidError::Version { .. }),
             ..

@@ -85,8 +85,8 @@ fn listen() -> io::Result<oneshot::Receiver<i32>> {
     let ignored = ignored_signals();
     let mut signals = FuturesUnordered::new();
     for number in [SIGHUP, SIGINT, SIGTERM].into_iter().filter(|number| ignored & (1 << (number - 1)) == 0) {
-        // Handlers run in the order of their registration, so this one checks `IS_FATAL` before the task is notified of
-        // the first signal.
+        // Make the signal terminate the process whenever `IS_FATAL` is set. Register this handler first, so that it
+        // checks the flag before the task below is notified of the first signal and sets it.
         register_conditional_default(number, Arc::clone(&IS_FATAL))?;
         let mut arrivals = signal(SignalKind::from_raw(number))?;
         signals.push(async move { arrivals.recv().await.map(|()| number) });
@@ -96,7 +96,8 @@ fn listen() -> io::Result<oneshot::Receiver<i32>> {
     tokio::spawn(async move {
         let Some(signal) = signals.next().await.flatten() else { return };
         if tell.send(signal).is_ok() {
-            // `timeout` and some shells send one interruption twice: to the process, and to its group.
+            // Wait briefly before making a second signal fatal: the `timeout` command and some shells send one
+            // interruption twice, to the process and to its group.
             sleep(DUPLICATE_SIGNAL_WINDOW).await;
             IS_FATAL.store(true, Ordering::SeqCst);
             // Limit the time for cleanup, then exit anyway: the command may be blocked, for example on a full pipe.
@@ -112,12 +113,14 @@ fn listen() -> io::Result<oneshot::Receiver<i32>> {
 fn ignored_signals() -> u64 {
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    // If the mask can't be read, treat SIGHUP as ignored, so that its handling stays unchanged.
+    // If the mask of ignored signals can't be read, assume that SIGHUP is ignored. No handler is then installed for it,
+    // so `nohup` keeps working.
     mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or(1 << (SIGHUP - 1))
 }
 
 fn die(signal: i32) -> ! {
-    // PID 1 in a container can't kill itself with a signal, so it skips this and exits with the equivalent code.
+    // Terminate the process with the signal's default action. PID 1 in a container can't kill itself with a signal, so
+    // it exits with the equivalent code instead.
     if std::process::id() != 1 {
         let _unknown_signal = emulate_default_handler(signal);
     }

@@ -55,8 +55,8 @@ pub(crate) fn restrict_stdout() -> Result<(), CommandError> {
     let restrict = || {
         let file = File::from(io::stdout().as_fd().try_clone_to_owned()?);
         let found = file.metadata()?;
-        // Change the mode only if other users have access. Only the file's owner may change it, and under `sudo -u` the
-        // file belongs to the shell's user.
+        // Change the file's mode only if other users have access, because the change can fail: only the owner may make
+        // it, and under `sudo -u` the file belongs to the shell's user.
         let is_exposed = found.is_file() && found.permissions().mode() & 0o077 != 0;
         if is_exposed { file.set_permissions(Permissions::from_mode(0o600)) } else { Ok(()) }
     };

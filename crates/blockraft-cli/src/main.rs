@@ -84,7 +84,8 @@ fn write_manual(dir: &Path) -> ExitCode {
 }
 
 fn run(cli: Cli, output: &mut Output) -> Result<exit::CliExitCode, CommandError> {
-    // `serve`, `dev` and `bench` install their own handlers for the signals that are omitted here.
+    // Make termination signals work even if this process is PID 1 in a container. Omit those for which `serve`, `dev`
+    // and `bench` install their own handlers.
     exit_first_process_at(match cli.command {
         Command::Serve(_) | Command::Dev(_) => &[],
         Command::Bench(_) => &[SIGHUP, SIGTERM],

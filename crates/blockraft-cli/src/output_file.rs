@@ -26,7 +26,8 @@ impl OutputStream {
         if path == Path::new("-") {
             return Self::stdout(format).map(Some);
         }
-        // If the metadata can't be read, creating the file reports the cause.
+        // If the metadata can't be read, treat the path as an ordinary output file. Creating that file then reports any
+        // real problem.
         let Ok(kind) = fs::metadata(path).map(|found| found.file_type()) else { return Ok(None) };
         if kind.is_dir() || (kind.is_file() && !DESCRIPTORS.iter().any(|prefix| path.starts_with(prefix))) {
             return Ok(None);
@@ -35,8 +36,8 @@ impl OutputStream {
             let message = format!("writing {}: it is a block device", escaped(path.display()));
             return Err(CommandError::new(CliExitCode::Failed, message).hint(FORCE_HINT));
         }
-        // Open a redirected regular file in append mode: the shell has already truncated it, unless the user wrote
-        // `>>`.
+        // A regular file here is the target of a shell redirection, reached through a descriptor path. Append to it:
+        // the shell has already truncated it, unless the user wrote `>>`.
         let file = File::options().write(true).append(kind.is_file()).open(path);
         let file = file.map_err(|error| unwritten(path, &error))?;
         Ok(Some(Self::Opened { file, path: path.to_owned() }))

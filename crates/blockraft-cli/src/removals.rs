@@ -71,7 +71,8 @@ impl PinRemovals {
         let most = usize::from(client.kept_versions(name).await.ok()?.in_force);
         let mut search = PinSearch::default();
         search.text = format!("{VERSION_PINS}{name}");
-        // Look in the reference's history first. It usually lists all versions, which avoids a search through all pins.
+        // Find the pins of the reference's kept versions through its history first. The history usually lists all
+        // versions, which avoids a search through all pins.
         let reference = if most == 0 { None } else { client.reference(name, Consistency::Linearizable).await.ok()? };
         let Some(reference) = reference else { return Some(()) };
         for setting in [&reference.current].into_iter().chain(&reference.history) {

@@ -36,8 +36,9 @@ pub struct ServeOptions {
 pub enum MissingDataDirAction {
     /// Refuse to start: a member that lost its directory must not come back under its old id.
     Refuse,
-    /// Bootstrap a single-node cluster. Used only if the user gave no directory or asked for a new node. This is safe
-    /// because no other member relies on a single node's votes.
+    /// Bootstrap a single-node cluster. Used only if the user gave no directory or asked for a new node. Unlike a
+    /// member of a larger cluster, a single node can safely start afresh, because no other member relies on its earlier
+    /// votes.
     InitSingleNode,
 }
 

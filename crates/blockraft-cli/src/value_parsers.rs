@@ -25,8 +25,8 @@ pub(crate) fn target(text: &str) -> Result<Target, String> {
     let line = text.trim_end_matches(['\r', '\n']);
     let cleaned = if line.is_empty() { PathBuf::new() } else { rules::path(line)? };
     let target = cleaned.to_string_lossy().parse::<Target>().map_err(|error| error.to_string())?;
-    // Reject a prefix that trimming would change. Unlike with a local path, we can't check here whether it exists as
-    // typed.
+    // Reject a bucket prefix that trimming would change. For a local path, we can check whether it exists as typed, and
+    // so whether the space is intended; for a bucket, we can't.
     if target.is_bucket() && line.parse::<Target>().is_ok_and(|typed| typed != target) {
         return Err("the prefix ends with a space: remove it, or add a slash after it if it is intended".to_owned());
     }

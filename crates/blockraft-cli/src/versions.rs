@@ -58,8 +58,8 @@ impl StagingPin {
     }
 }
 
-/// Prints a hint that says which reference keeps block `cid` pinned, and how to release the block. The last command
-/// that it suggests never unpins versions newer than those that contain the block.
+/// Prints a hint that says which reference keeps block `cid` pinned, and how to release the block. If only older
+/// versions contain the block, the suggested `ref keep` command unpins those and keeps all newer ones.
 pub(crate) async fn remark_on_keeper(client: &Client, cid: &Cid, output: &Output) {
     let Some(pins) = covering(client, cid).await else { return };
     let Some(name) = pins.iter().find_map(|pin| pin.name.strip_prefix(VERSION_PINS)) else { return };

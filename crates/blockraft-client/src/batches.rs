@@ -42,8 +42,8 @@ pub(crate) fn cut(weights: &[RequestWeight], body_bytes_max: usize) -> Vec<Range
 /// The maximum size of the two length fields in a header: one for the multihash, and one for the block.
 const LENGTH_BYTES: usize = 12;
 
-/// The maximum number of header bytes that a batch's blocks may use. The lane accepts headers of 64 KiB, and the rest
-/// is needed for other fields.
+/// The maximum number of bytes that a batch's block descriptions may take up in the request header. The transport
+/// accepts headers of 64 KiB, and the rest is needed for the request's other fields.
 const HEADER_BYTES_MAX: usize = 60 << 10;
 
 #[cfg(test)]

@@ -179,7 +179,7 @@ fn client_toml(cluster: ClusterId, members: &[MemberAddress]) -> Result<String, 
 
 fn parse(path: &Path, text: &str) -> Result<(ClusterId, Vec<MemberAddress>), LoadCredentialsError> {
     let not_toml = |source| LoadCredentialsError::Toml { path: path.to_owned(), source: Box::new(source) };
-    // The format is checked first, since a later format may have other fields.
+    // Parse and check the format version on its own first, since a file in a later format may have other fields.
     let FormatVersion { format } = toml::from_str(text).map_err(not_toml)?;
     if format != FORMAT {
         return Err(LoadCredentialsError::Format { path: path.to_owned(), found: format });

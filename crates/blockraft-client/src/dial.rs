@@ -138,7 +138,8 @@ impl Dialer for QuicDialer {
                     tokio::spawn(async move { connection.close().await });
                     MemberLiveness::Alive
                 }
-                // A refusal shows that the node is alive: it may have reached its connection limit.
+                // A refused connection or a failed handshake shows that the node is alive. It may only have reached its
+                // connection limit.
                 Ok(Err(ConnectError::Refused { .. } | ConnectError::Handshake { .. })) => MemberLiveness::Alive,
                 Ok(Err(_)) | Err(_) => MemberLiveness::Silent,
             },

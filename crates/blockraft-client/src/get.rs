@@ -55,8 +55,8 @@ impl Client {
         multihashes: &[Multihash],
         consistency: Consistency,
     ) -> Vec<Result<Option<Block>, GetError>> {
-        // The futures are created here, but each request starts only when it is polled. A closure inside the stream
-        // would make the caller's future not `Send`.
+        // Collect the batches' futures in advance, because a closure inside the stream would make the caller's future
+        // not `Send`. Each request still starts only when its future is polled.
         let batches = multihashes.chunks(BATCH_BLOCKS_MAX);
         let getting: Vec<_> = batches.map(|batch| self.get_batch(batch, consistency)).collect();
         stream::iter(getting).buffered(self.pool.options.batches_max.max(1)).concat().await

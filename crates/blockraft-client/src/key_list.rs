@@ -63,8 +63,8 @@ impl KeyList {
             own.map(|((_, id), (_, holders))| (id.clone(), holders.clone())).collect();
         let keys = found.into_iter().map(|((name, id), (reference, holders))| {
             let is_shared = name.as_deref() != Some(SELF_KEY);
-            // A member also has the key if it is that member's own peer key. Only the other members store a published
-            // peer key under a second name.
+            // A member also has the key if it is that member's own peer key. When a peer key is published, the other
+            // members store it under a second name, but its owner has it only as `self`.
             let has = |node: &NodeId| holders.contains(node) || own.get(&id).is_some_and(|own| own.contains(node));
             let lacking = asked.iter().copied().filter(|node| is_shared && !has(node)).collect();
             ClusterKey { name, id, reference, holders, lacking }

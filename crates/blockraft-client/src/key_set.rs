@@ -255,8 +255,8 @@ impl KeySet {
     ///
     /// [`SwarmError`]: the bytes aren't a valid key, or a member has a different key under `name`.
     pub async fn import(&self, name: &str, key: PrivateKey) -> Result<KeyChangeOutcome, SwarmError> {
-        // Start with a member that already holds this name: it rejects a different key before any member has stored
-        // that key.
+        // If a member already has a key with this name, send the key there first. If the two keys differ, that member
+        // rejects the import before any other member has stored the new key.
         let first = match self.list.find(shared(name)?, None) {
             Ok(known) => &known.holders,
             Err(SwarmError::NoKey { .. }) => &self.list.asked,
@@ -324,8 +324,8 @@ impl KeySet {
             let reason = format!("the key {name:?} publishes the reference {reference:?}: unpublish the name first");
             return Err(SwarmError::Invalid { reason });
         }
-        // Refuse to give up a key while a member that may have it is unreachable. The key isn't known to be lost, and
-        // `backup prune` would stop keeping its last backup.
+        // Refuse to forget a supposedly lost key while an unreachable member may still have it. Once the key is
+        // forgotten, `backup prune` stops keeping its last backup.
         if let Some((node, error)) = self.list.unasked.iter().find(|(_, error)| lost.is_some() && !has_no_swarm(error))
         {
             let reason = format!("node {node} may still have the key ({error}): start or remove that member first");

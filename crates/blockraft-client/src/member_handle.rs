@@ -42,8 +42,8 @@ pub(crate) struct MemberHandle {
 struct MemberAddresses {
     /// The address that last worked. It starts as the configured address, and usually never changes.
     reached: MemberAddress,
-    /// The address that the cluster reports for the member. If it differs from `reached`, the member has moved, or this
-    /// client reaches it at a different address.
+    /// The address that the cluster reports for the member. If it differs from the address that last worked
+    /// (`reached`), the member has moved, or this client reaches it at a different address.
     told: Option<MemberAddress>,
 }
 
@@ -298,8 +298,8 @@ impl MemberHandle {
         }
         let proven = async {
             if link.prove().await.is_err() {
-                // Let the probe over a new connection decide. A closed connection doesn't mean a dead member: the node
-                // may have restarted.
+                // The probe over the existing connection failed, so leave the verdict to the probe over a new
+                // connection. A closed connection doesn't mean a dead member: the node may have restarted.
                 pending::<()>().await;
             }
         };
@@ -380,8 +380,9 @@ async fn dial_one_of(
     while let Some((outcome, endpoint)) = dials.next().await {
         match outcome {
             Ok(link) => return Ok((link, endpoint)),
-            // Ignore a different node at an address other than the configured one. A stopped container's IP address is
-            // reused by the next container, so this says nothing about the member.
+            // If a different node responds at an address other than the configured one, don't report that as the
+            // member's failure. A stopped container's IP address is reused by the next container, so it says nothing
+            // about the member.
             Err(MemberFailureKind::OtherNode { .. }) if endpoint != *configured => {}
             Err(failure_kind) => failure = failure_kind,
         }
@@ -396,8 +397,8 @@ fn micros(time: Duration) -> u64 {
 /// How long the client avoids a member after that member has failed, and tries other members first.
 const AVOIDED_FOR: Duration = Duration::from_secs(1);
 
-/// The minimum timeout of a liveness check. Including the silence before the check, the client fails over from a silent
-/// member after a quarter of a second.
+/// The minimum timeout of a liveness check. Together with the period of silence that triggers the check, it makes the
+/// client fail over from an unresponsive member after a quarter of a second.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(150);
 
 /// The maximum timeout of a liveness check.

@@ -51,8 +51,8 @@ impl Client {
     /// reports it.
     pub async fn change_members(&self, change: MembershipChange) -> Result<ChangeMembersOutcome, ChangeMembersError> {
         let changed = self.ask_for_change(Operation::ChangeMembers(change.clone())).await;
-        // The `Forbidden` refusal gives no cause, so check the members' reports to see whether the removal would lose a
-        // last copy.
+        // The `Forbidden` refusal gives no cause, so check the members' reports to see whether the removal would lose
+        // the last copy of a block or an IPNS key.
         if let Err(ChangeMembersError::Refused { reason: GiveUpReason::Forbidden, .. }) = &changed
             && let MembershipChange::Reconfigure { remove, .. } = &change
             && !remove.is_empty()
@@ -76,8 +76,8 @@ impl Client {
         change: MembershipChange,
     ) -> Result<ChangeMembersOutcome, ChangeMembersError> {
         match self.ask_for_change(Operation::ChangeMembersAcceptingDataLoss(change.clone())).await {
-            // A node of release 0.7.0 doesn't support this request. It doesn't check for last copies either, so the
-            // ordinary request has the same effect there.
+            // A node of release 0.7.0 doesn't support the request that accepts data loss, so send the ordinary one.
+            // That has the same effect there, because such a node doesn't check for last copies of blocks or keys.
             Err(ChangeMembersError::Refused { reason: GiveUpReason::Malformed, .. }) => {
                 self.change_members(change).await
             }

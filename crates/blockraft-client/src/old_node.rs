@@ -1,6 +1,6 @@
 //! The shared error text for a node whose release doesn't support a request.
 
-/// The error text that follows the name of a node that rejected a request as malformed. The advice mentions 0.6.0
-/// because nodes of release 0.7.0 support every request.
+/// The error text that follows the name of a node that rejected a request as malformed, which suggests that its release
+/// is too old. The text adds advice for upgrades from 0.6.0 or earlier, which require stopping all members.
 pub(crate) const UPGRADE_NODE: &str = "runs a release that doesn't support the request: upgrade the node; \
     from 0.6.0 or earlier, stop all members first";

@@ -89,7 +89,8 @@ impl PinSet {
         loop {
             let response = self.client.change(change.clone()).await;
             let MemberResponse { node, result } = response.map_err(|error| match (error, begun_at) {
-                // The leader may still complete the pin, so the outcome is unknown.
+                // An earlier request has already begun the pin, and the leader may still complete it. So report an
+                // unknown outcome instead of `Unavailable`.
                 (DagError::Unavailable(_), Some(node)) => DagError::Unknown { node },
                 (error, _) => error,
             })?;

@@ -181,8 +181,8 @@ impl Client {
     ) -> BoxFuture<'_, Result<MemberResponse<DagResult>, DagError>> {
         Box::pin(async move {
             let effect = match &operation {
-                // Don't retry GC deletions after an unknown outcome: a duplicate that is applied late would undo the
-                // writes made in between.
+                // Send GC deletions as writes, which aren't retried after an unknown outcome: a duplicate that is
+                // applied late could delete blocks that were put in between.
                 DagOperation::Sweep { .. } | DagOperation::Collect { purpose: GcRunMode::Remove, .. } => {
                     RequestKind::Write
                 }

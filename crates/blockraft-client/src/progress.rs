@@ -28,8 +28,8 @@ pub(crate) async fn until_stalled(
     attempts: &mut RetryState,
     overdue: impl Future<Output = ()>,
 ) {
-    // Don't extend the deadline for bucket reads if this node has already failed the request: other readers' traffic
-    // would prolong a request that keeps failing.
+    // Find the operation's blocks, and whether bucket reads may extend its deadline. They may not if this node has
+    // already failed the request: other readers' traffic would prolong a request that keeps failing.
     let blocks = operation.blocks();
     let reads = operation.reads_blocks() && !attempts.doubts(node);
     let bytes: u64 = blocks.iter().map(|block| block.bytes.len() as u64).sum();

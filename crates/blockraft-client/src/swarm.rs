@@ -134,8 +134,8 @@ impl Client {
                 self.status_of(node).await.iter().for_each(|status| self.pool.learn(status));
                 continue;
             }
-            // This member has declined the request a second time, so all members were asked. Retry only if a member
-            // that hasn't declined may still accept the request.
+            // A member has declined the request for the second time, so the client has gone through all members. Retry
+            // only if one that hasn't declined may still accept the request.
             let mut others = attempts.unavailable(&self.pool.known_members.slots()).members;
             let reasons = others.iter().map(|member| format!("node {}: {}", member.node, member.failure));
             let reasons = reasons.collect();

@@ -42,8 +42,8 @@ impl MemberPool {
             };
             let request_id = begun.request_id();
             match self.ask(&operation(request_id), RequestKind::Repeatable, attempts).await {
-                // It is safe to retry in a new session: if an earlier attempt could have been applied, the error would
-                // be `Unknown` instead.
+                // The session has expired, so retry in a new one. That can't apply the write twice: if an earlier
+                // attempt could have been applied, the error would be `Unknown` instead.
                 Err(ClusterRequestError::Refused { reason: GiveUpReason::SessionExpired, .. }) => {
                     self.forget(&session).await;
                 }

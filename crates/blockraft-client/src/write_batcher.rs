@@ -285,12 +285,13 @@ impl<C: BatchingClient, T: Send + 'static, O: Send + 'static> Drop for BatchPerm
         state.alone -= 1;
         match Handle::try_current() {
             Ok(runtime) if !state.waiting.is_empty() => {
-                // Unlock first: a runtime that is shutting down drops the sender at once, and its destructor takes the
-                // lock.
+                // Hand this write's permit to a `BatchSender` for the queued writes. Unlock first: a runtime that is
+                // shutting down drops the `BatchSender` at once, and its destructor takes the lock.
                 drop(state);
                 runtime.spawn(BatchSender::new(self.client.clone(), self.kind).run());
             }
-            // Release the permit: no write is queued, or there is no runtime left to send them.
+            // Release this write's request permit: either no writes are queued, or there is no runtime left to send
+            // them.
             _ => state.requests -= 1,
         }
     }
@@ -305,7 +306,8 @@ impl<C: BatchingClient, T: Send + 'static, O: Send + 'static> Drop for BatchSend
         if self.has_permit {
             let mut state = write_batcher.state.lock();
             state.requests -= 1;
-            // Allow a new extra request, since the request that just ended may have been the extra one.
+            // A write that has waited too long may start one request beyond the concurrency limit. Allow that again,
+            // since the request that just ended may have been that extra one.
             state.is_one_more = false;
         }
     }

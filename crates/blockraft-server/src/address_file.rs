@@ -1,9 +1,9 @@
-//! The file `addresses.toml` with addresses that the cluster doesn't know yet.
+//! The file `addresses.toml`, which stores member addresses that the cluster's Raft configuration doesn't have yet.
 //!
 //! `init` writes host names into the file, because `node.toml` holds only IP addresses. `members move` and
 //! `members relocate` add new addresses. The node connects to the other members at these addresses, and reports its own
 //! to the cluster. An entry is deleted once the cluster's configuration has it, and the file is deleted with its last
-//! entry. Builds of commit 868a06d read only `node.toml`.
+//! entry. Older builds, such as commit 868a06d, ignore this file and read only `node.toml`.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -139,8 +139,8 @@ pub(crate) async fn spread(reporter: AddressReporter) {
         if let Some(address) = told.get(&ourselves).filter(|_| known.incarnation(ourselves) == Some(incarnation)) {
             let address = Some(address.to_string());
             let change = MembershipChange::AddLearner { node: ourselves, incarnation, address };
-            // Only a refusal ends the loop. After any other result, the request is repeated until the cluster's
-            // configuration has the address.
+            // Ask the cluster to record this node's new address, and give up only if it refuses. After any other
+            // result, the next round repeats the request, until the Raft configuration has the address.
             if let Ok(Err(MembersError::Refused(refusal))) =
                 timeout(node.adaptive_timeout(ROUND, 1), node.change_members(change)).await
             {
@@ -217,8 +217,8 @@ const ROUND: Duration = Duration::from_secs(1);
 /// dial takes a while.
 const ROUNDS_PER_ATTEMPT: u32 = 4;
 
-/// How many rounds (`ROUND`) each address is dialled once both have failed. Longer than at first, because a DNS lookup
-/// takes five seconds for each name server that is down.
+/// How many rounds (`ROUND`) each of a member's two addresses is dialled once both have failed. More than
+/// `ROUNDS_PER_ATTEMPT`, because a DNS lookup takes five seconds for each name server that is down.
 const ROUNDS_PER_LATER_ATTEMPT: u32 = 12;
 
 #[cfg(test)]

@@ -157,8 +157,8 @@ pub(crate) async fn assemble(
             started = start_node(config, parts, &restore_fence) => started,
         };
         let node = started.inspect_err(|_| {
-            // Startup failed, so force a rebuild of a damaged catalog: a node that can't start can't wait for the
-            // cluster's permission to rebuild.
+            // If startup failed and the catalog is damaged, force its rebuild. A rebuild normally waits for the
+            // cluster's permission, which a node that can't start will never get.
             catalog_health.iter().filter(|health| health.is_damaged()).for_each(|health| demand_rebuild(health));
         })?;
         // Set the tiered storage policy at once, because the bucket's background tasks have already started.

@@ -373,7 +373,8 @@ impl ServerBuilder {
         swarm: Option<ValidatedSwarmSettings>,
     ) -> Result<Server, ServerError> {
         let started = Instant::now();
-        // Read the denylist again, because the bootstrap may have taken a long time since it was checked.
+        // Read the denylist file again: it was validated before the cluster's bootstrap, which may have taken a long
+        // time.
         let list = services.http_denylist.clone();
         let read = move || list.as_deref().map(DenylistFile::open).transpose().or_kind(ErrorKind::Configuration);
         let (denylist_file, list) = blocking(read).await?.unzip();
@@ -446,7 +447,8 @@ impl ServerBuilder {
         };
         let listening: Result<_, ServerError> = listening.await;
         let (http_api, http_gateway) = listening.as_ref().copied().unwrap_or_default();
-        // If the check fails, assume that the directory exists: the client that opens it then reports the error.
+        // Find the directory of the `admin` client's credentials. If it can't be examined, assume that it exists: the
+        // client that opens it then reports the error.
         let client_dir =
             path.parent().map(|parent| parent.join(ADMIN_DIR)).filter(|dir| is_directory(dir).unwrap_or(true));
         let (stops, has_stopped) = watch::channel(false);

@@ -363,7 +363,8 @@ impl CaDirectory {
             let text = read_if_present(&path)?;
             let ours = self.records_in(&text).filter(|(cluster, _)| *cluster == self.bootstrap_record.cluster);
             let ours: Vec<_> = ours.map(|(_, record)| record).collect();
-            // The `admin` certificate is the last file, so the last assignment is the one that counts.
+            // Overwrite `admin` for each file. The `admin` client's certificate is the last file, so its key is the one
+            // that remains.
             admin = ours.first().map(|record| record.key);
             records.extend(ours);
         }

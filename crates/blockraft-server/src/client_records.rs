@@ -34,8 +34,8 @@ use crate::own_references::list_through;
 /// The cluster has no quorum, or can't be reached.
 pub async fn keys_to_revoke(client: &Client, name: &ClientName) -> Result<Vec<KeyFingerprint>, DagError> {
     let listing = list_through(client, &format!("{KEYS}{name}/"), Consistency::Linearizable).await?;
-    // Read the in-use marks after the key records. A member writes its mark first, so a key in use is never seen
-    // without its mark.
+    // Read the marks that say which `admin` keys are in use only after the key records. A member writes its mark before
+    // its key's record, so a key in use is never seen without its mark.
     let in_use = list_through(client, IN_USE, Consistency::Linearizable).await?;
     let in_use: BTreeSet<_> =
         in_use.values().filter_map(|it| it.record().ok().map(KeyFingerprint::from_bytes)).collect();

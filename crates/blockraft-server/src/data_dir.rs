@@ -40,7 +40,7 @@
 //! | state | kind | if it is lost |
 //! |---|---|---|
 //! | `log/` | replicated | The leader sends the entries or a snapshot. |
-//! | `catalog/`: the block list, pins and pin requests, open uploads, tenants and their usage, references, MFS, tokens, revoked keys, issued clients, members' names and addresses, cluster settings, IPNS names and their sequence numbers, the names and removals of IPNS keys, fetch jobs, the bucket's address and packs, the catalog alarm, the mark of a replaced cluster | replicated | It is rebuilt. |
+//! | `catalog/`: the list of stored blocks, pins and pin requests, open uploads, tenants and their usage, references, MFS, tokens, revoked keys, issued clients, members' names and addresses, cluster settings, IPNS names and their sequence numbers, the names and removals of IPNS keys, fetch jobs, the bucket's address and packs, the catalog alarm, the mark of a replaced cluster | replicated | It is rebuilt. |
 //! | `blocks/` | replicated | Blocks are fetched from members or the bucket, and the index is rebuilt from the segments. |
 //! | IPNS keys in `swarm/keys/` | replicated, outside the log | Other members send them. |
 //! | `membership`, `lost-keys`, `cluster-settings`, `cluster-denylist` | derived | They are written again from the log and the catalog. |
@@ -99,9 +99,9 @@ pub struct DataDir {
 
 impl Drop for DataDir {
     fn drop(&mut self) {
-        // Closing the file isn't enough: a child process that is just being started holds a copy of the file, and
-        // thereby the lock, until the child runs its own program. If unlocking fails, closing the file still releases
-        // the lock later.
+        // Unlock explicitly, because closing the lock file isn't enough: a child process that is just being started
+        // holds a copy of the descriptor, and thereby the lock, until it runs its own program. If unlocking fails,
+        // closing the file still releases the lock later.
         let _ = self.lock.unlock();
     }
 }
@@ -265,8 +265,8 @@ impl DataDir {
             .map_err(|source| DataDirError::Format { path: blocks, source: Box::new(source) })?;
         let text = toml::to_string(identity)
             .map_err(|source| DataDirError::Format { path: path.join("node.toml"), source: Box::new(source) })?;
-        // Write under a temporary name first. Otherwise, if the sync failed, `node.toml` would still be readable until
-        // the next reboot, and the node would start from it.
+        // Write `node.toml` under a temporary name, and then rename it. If it were written directly and its sync
+        // failed, it would still be readable until the next reboot, and the node would start from it.
         secret("node.toml.new", text.as_bytes())?;
         let finished = path.join("node.toml");
         durable_file::rename(&path.join("node.toml.new"), &finished).map_err(|source| DataDirError::Io {
@@ -432,8 +432,8 @@ pub(crate) fn make_new(path: &Path) -> Result<(), DataDirError> {
         }
         Err(_) => return Err(DataDirError::Exists { path: path.to_owned() }),
     }
-    // Some file systems reorder writes: without these syncs, a power cut could lose the directory and all files written
-    // below.
+    // Sync the directories that were changed. Some file systems reorder writes, so a power cut could otherwise lose the
+    // new directory and all files later written into it.
     changed.iter().try_for_each(|dir| File::open(dir)?.sync_all()).map_err(failed)
 }
 

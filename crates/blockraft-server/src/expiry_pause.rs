@@ -62,8 +62,9 @@ struct ExpiryPauseState {
     is_needed: bool,
     /// The name of the reference that stores the `pin_expiry_paused` setting.
     name: Label,
-    /// The targets that the setting's reference may have once the log is applied. An unapplied change can fail, so the
-    /// pause entry has a compare-and-swap for each.
+    /// The targets that the reference of the setting `pin_expiry_paused` may have once the whole log is applied. There
+    /// can be several, because a change that isn't applied yet may fail. So the log entry that pauses expiry has one
+    /// compare-and-swap for each.
     heads: VecDeque<Option<ReferenceTarget>>,
 }
 

@@ -211,8 +211,8 @@ impl HttpsCertificate {
                 Ok(()) => failures = 0,
                 Err(error) => {
                     failures += 1;
-                    // Warn only at the second failure, because the two files of a new certificate are rarely replaced
-                    // at the same moment.
+                    // Warn only at the second failure in a row. The certificate file and the key file are rarely
+                    // replaced at the same moment, so the first failure may be only a temporary mismatch.
                     if failures == 2 {
                         warn!(error = format!("{error:#}"), "new_http_certificate_unusable");
                     }

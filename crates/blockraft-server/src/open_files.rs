@@ -6,6 +6,7 @@ use tracing::{info, warn};
 
 /// How many files each part of a node may keep open.
 ///
+/// Of the process's open-file limit, the segments get up to a quarter, and each of the three databases about an eighth.
 /// The remaining three eighths are for sockets, for files that are being read or written, and for the few files that a
 /// database has open beside its tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

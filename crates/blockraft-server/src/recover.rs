@@ -65,7 +65,8 @@ pub fn data_dir_in(dir: &Path) -> Result<PathBuf, anyhow::Error> {
 #[doc(hidden)]
 #[must_use]
 pub fn starts_with_secret(data_dir: &Path) -> bool {
-    // Only such a member's volume has a saved member list. An unreadable list counts too.
+    // Only a member that is started with a secret has a member list saved on its volume. Treat an unreadable list as
+    // present.
     !MemberVolume::listed_around(data_dir).is_ok_and(|listed| listed.is_empty())
 }
 
@@ -208,8 +209,8 @@ pub async fn recover(path: &Path, lost: &BTreeSet<NodeId>) -> Result<RecoveryOut
     }
     let genesis = directory.identity.genesis();
     put_in_place(&directory)?;
-    // If a rebuild has saved an older log and catalog, recover those where they are, and move them back only
-    // afterwards: the node must never run with their old term again.
+    // If an unfinished rebuild has set the previous log and catalog aside, run the recovery on them there, and move
+    // them back only afterwards: the node must never run with their old Raft term again.
     let earlier = before_rebuild(&directory, &genesis)?;
     let goes_back = earlier.is_some();
     let (stopped, mut opened) = if let Some((stopped, log)) = earlier {
@@ -338,7 +339,8 @@ impl RecoverySourceLog {
             // Remove the leftover of an earlier recovery that was interrupted before it moved the damaged log away.
             fs::remove_dir_all(&recovered).with_context(|| format!("removing {}", recovered.display()))?;
         }
-        // After this rename the recovered log is complete, and the next attempt finds it if a later step fails.
+        // Give the salvaged log the name that marks it as complete, so that the next attempt finds it if a later step
+        // fails.
         fs::rename(&salvaged.0, &recovered).context("saving the recovered log")?;
         let mut numbered = (1_u32..).map(|number| target.with_extension(format!("damaged-{number}")));
         let kept = numbered.find(|kept| !matches!(is_present(kept), Ok(true))).context("saving the damaged log")?;

@@ -108,7 +108,7 @@ pub(crate) async fn follow(
             match spawn_blocking(move || durable_file::replace(&path, text.as_bytes())).await {
                 Ok(Ok(())) => kept.clone_from(&known),
                 Ok(Err(error)) => warn!(error = &error as &dyn std::error::Error, "lost_keys_not_kept"),
-                // The runtime is shutting down.
+                // The blocking task was cancelled because the runtime is shutting down, so stop.
                 Err(_) => return,
             }
         }

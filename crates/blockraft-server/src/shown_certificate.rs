@@ -89,7 +89,7 @@ async fn renew_if_due(shown: &Credentials, renew_from: Option<PathBuf>, data_dir
             warn!(error = &error as &dyn std::error::Error, "certificate_not_renewed");
             false
         }
-        // The runtime is shutting down.
+        // The renewal task was cancelled because the runtime is shutting down.
         Err(_) => false,
     }
 }

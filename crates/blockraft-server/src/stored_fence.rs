@@ -47,8 +47,8 @@ impl StoredRemovalFence {
 /// fence to disk.
 pub(crate) async fn raise(node: &Node, by: NodeId) {
     let fence = Arc::clone(node.removal_fence());
-    // Use `restore`, which raises the fence even if `by` isn't a voter. The no-op writer is ignored: the `report` below
-    // saves the fence with the writer that was installed at startup.
+    // Raise the fence with `restore`, which works even if `by` isn't a voter. Its second argument, a function that
+    // saves the fence, is ignored here: `report` below saves the fence with the function that was installed at startup.
     fence.restore(Some(by), |_| Ok(()));
     let _repeated_by_the_node = spawn_blocking(move || fence.report(by)).await;
 }

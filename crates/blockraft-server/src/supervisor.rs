@@ -126,7 +126,8 @@ impl Supervisor {
         shutdown_delay: Duration,
         drain_timeout: Duration,
     ) -> Result<(), ServerError> {
-        // `serve` polls this future while it watches for failures, so a failure cuts the drain short.
+        // The graceful shutdown: wait until it is requested, and then drain the running requests. `serve` polls this
+        // future while it watches for failures, so a failure cuts the drain short.
         let drained = async {
             has_stopped.closed().await;
             self.assembled.node.announce_shutdown();
@@ -240,7 +241,7 @@ async fn persist_high_water_marks(node: Node, path: PathBuf) {
         async move {
             match spawn_blocking(move || durable_file::replace(&path, &bytes)).await {
                 Ok(written) => written,
-                // The runtime is shutting down.
+                // The write was cancelled because the runtime is shutting down. Wait until this task is dropped too.
                 Err(_) => pending().await,
             }
         }

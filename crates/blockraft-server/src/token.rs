@@ -112,7 +112,7 @@ impl JoinToken {
     /// # Errors
     /// See [`JoinError`].
     pub fn read(path: &Path) -> Result<Self, JoinError> {
-        // Replace the parser's error, which may quote the private key.
+        // Report this advice instead of the TOML parser's error, which may quote the private key.
         let advice = || serde::de::Error::custom("copy the whole token file from `blockraft members invite` again");
         let token: Self = toml::from_str(&read_secret(path)?).map_err(|_| JoinError::Malformed(Box::new(advice())))?;
         if token.format > FORMAT {

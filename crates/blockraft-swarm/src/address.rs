@@ -71,7 +71,7 @@ pub(crate) fn parse_list(text: &str) -> Option<Multiaddr> {
 
 /// Whether `text` is a well-formed peer address that uses an unsupported transport, such as QUIC.
 pub(crate) fn is_foreign(text: &str) -> bool {
-    // A complete address has at least a host, a port and the id.
+    // A complete multiaddress has at least three components: a host, a port and a peer id.
     let is_whole = parse_any(text).is_some_and(|address| address.iter().count() >= 3);
     is_whole && PeerAddress::parse(text).is_ok_and(|parsed| parsed.address.is_none())
 }

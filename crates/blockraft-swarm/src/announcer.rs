@@ -183,7 +183,8 @@ impl DhtAnnouncer {
                     self.start_sweeps(&mut work, &addresses);
                     let announced = take(&mut *work.unsaved.lock());
                     self.save(&round.position, announced, &mut saved).await;
-                    // Restarts the interval, so that a slow tick still leaves time for the announcements.
+                    // Restart the poll interval, so that after a slow tick the announcements get time to run before the
+                    // next one.
                     looks.reset();
                 }
             }
@@ -349,8 +350,8 @@ fn track_of(rank: AnnouncePriority) -> usize {
 /// The problem reported if the node has no address to announce. Peers refuse a provider record without an address.
 const NO_ADDRESS: &str = "announcing needs an address that is public or in swarm_allow: set swarm_addresses";
 
-/// The problem reported if the node has only private addresses. It announces anyway, since a separate network may use
-/// the public DHT's protocol id.
+/// The problem that is reported if the node uses the public DHT but has only private addresses. The node announces
+/// anyway, since a separate network may use the public DHT's protocol id.
 const NO_PUBLIC_ADDRESS: &str = "announcing: peers of the public DHT can't reach this node at its private addresses: \
     put a public address in swarm_addresses, or set swarm_dht = \"lan\"";
 

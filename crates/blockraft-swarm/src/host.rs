@@ -182,7 +182,8 @@ impl SwarmEventLoop {
                     }
                 }
             };
-            // Ignore a timeout: the machine may not have an address of this IP version yet.
+            // Wait for the listener's first address, but ignore a timeout: the machine may not have an address of this
+            // IP version yet.
             let _none_yet = tokio::time::timeout(ADDRESS_TIMEOUT, first_address).await;
         }
         Ok(())

@@ -256,8 +256,8 @@ const WASTED_BYTES_MAX: usize = 2 << 20;
 
 const FIRST_CREDIT: i64 = 4 << 20;
 
-/// The number of CAR downloads without a single block that use up `FIRST_CREDIT`. This stops the attempts at gateways
-/// that don't serve CAR files.
+/// The number of CAR downloads that may deliver no block at all before the fetch's initial allowance for wasted bytes,
+/// `FIRST_CREDIT`, is used up. This stops the attempts at gateways that don't serve CAR files.
 const FAILURES_MAX: i64 = 4;
 
 const EXPECTED_MAX: usize = 50_000;

@@ -10,8 +10,9 @@ use std::path::{Path, PathBuf};
 
 use crate::dht::space::KeyspacePoint;
 
-/// A file with the keyspace points of announced keys, each XORed with its round's salt. An old or damaged entry
-/// therefore matches no key, so the file needn't be synced.
+/// A file that records which keys an announcement round has announced. Each entry is a key's point in the DHT keyspace,
+/// XORed with the round's salt. An entry from an older round, or a damaged one, therefore matches no key, so the file
+/// needn't be synced.
 #[derive(Clone)]
 pub(crate) struct AnnounceReceipts {
     path: PathBuf,

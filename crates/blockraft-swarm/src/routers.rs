@@ -65,7 +65,8 @@ impl DelegatedRouter {
     /// The bytes of an IPNS record, unverified.
     pub(crate) async fn get_record(&self, name: PeerId) -> Result<Option<Vec<u8>>, String> {
         let mut response = self.request(&self.names, &format!("ipns/{}", ipns_name(name)), IPNS, None).await?;
-        // Check the content type too: if they have no record, newer servers respond with status 200 and a text body.
+        // The router has no record if it doesn't support IPNS, reports "not found", or sends another content type:
+        // newer servers respond to a missing record with status 200 and a text body.
         let keeps_none = response.response.status() == StatusCode::NOT_IMPLEMENTED;
         if keeps_none || !(response.is_found()? && has_media(&response.response, IPNS)) {
             return Ok(None);

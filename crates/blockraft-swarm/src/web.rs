@@ -228,7 +228,7 @@ pub(crate) fn refusal(response: &Response) -> String {
 
 pub(crate) fn reason(error: &reqwest::Error) -> String {
     let causes = core::iter::successors(Some(error as &dyn core::error::Error), |error| error.source());
-    // Skips the outermost error, because its text contains the URL.
+    // Report the innermost cause, and never the outermost error, whose text contains the URL.
     causes.skip(1).last().filter(|_| !error.is_timeout()).map_or_else(|| SILENT.to_owned(), ToString::to_string)
 }
 

@@ -147,8 +147,8 @@ impl BlockDatabase {
             return false;
         }
         let copy = self.database.get_cf(self.family(BLOCKS), block.multihash().as_bytes());
-        // If the bytes differ, read them again with `get`, which marks the block as damaged. The mark matters if there
-        // is no space to write the new copy.
+        // If the stored copy differs from `block`, read it again with `get`, which marks it as damaged. The put then
+        // replaces the copy, but if there is no space for that, the block stays marked.
         matches!(copy, Ok(Some(bytes)) if *block.bytes() == bytes)
             || matches!(self.get(block.multihash()), Ok(Lookup::Present(_)))
     }
@@ -166,7 +166,8 @@ impl BlockDatabase {
             Err(error) if error.kind() == rocksdb::ErrorKind::Corruption => {}
             Err(error) => return Err(error),
         }
-        // The block may have been deleted since the read above. In that case, report it as absent rather than damaged.
+        // No intact bytes were read, but the block may have been deleted meanwhile. In that case, report it as absent
+        // rather than damaged.
         if self.length(multihash)?.is_none() {
             return Ok(Lookup::Absent);
         }
@@ -235,8 +236,8 @@ impl BlockDatabase {
             live += if u64::from(length) >= BLOB_BYTES_MIN { u64::from(length) } else { 0 };
         }
         let garbage = stored.saturating_sub(live);
-        // Schedule the next check for when `garbage` could have caught up with `live`. Each deleted byte adds one to
-        // `garbage` and subtracts one from `live`, hence the division by two.
+        // Schedule the next garbage check for when enough bytes were deleted that `garbage` could equal `live`. Each
+        // deleted byte adds one to `garbage` and subtracts one from `live`, hence the division by two.
         let look_after = (live.saturating_sub(garbage) / 2).max(self.garbage_bytes_min);
         self.look_after_bytes.store(look_after, Ordering::Relaxed);
         if garbage < self.garbage_bytes_min.max(live) {

@@ -16,7 +16,7 @@
 //! - Every byte is written at least twice: to the write-ahead log, then to a blob file. The default store,
 //!   `blockraft-blocks-segment`, writes it once.
 //! - RocksDB treats corruption in its write-ahead log as the end of the log, so blocks can be lost silently. To detect
-//!   this, the caller must compare the store with its own block list.
+//!   this, the caller must compare the store with its own list of the blocks that it has stored.
 //! - No disk space is reserved. When the disk is full, RocksDB fails and so does the store.
 //!
 //! # Threads

@@ -126,8 +126,8 @@ impl ActiveSegment {
         match self.file.allocate(self.allocated, more) {
             Ok(()) => self.allocated += more,
             Err(error) if is_full(&error) => {
-                // A failed preallocation may keep the space that it did get, which other writers need. Release all
-                // preallocated space, then try to get back what the segment had before.
+                // The disk is full, and the failed preallocation may have taken space that other writers need. Release
+                // all of the segment's preallocated space, then try to preallocate again what it had before this call.
                 let end = self.staged_from;
                 let allocated = self.allocated;
                 self.release()?;
@@ -136,7 +136,8 @@ impl ActiveSegment {
                 }
                 return Ok(SpaceCheck::Refused);
             }
-            // Ignore other errors: some file systems can't preallocate. If such a disk is full, the write itself fails.
+            // Ignore errors other than a full disk: some file systems can't preallocate. If such a disk is full, the
+            // write itself fails.
             Err(_) => {}
         }
         Ok(SpaceCheck::Expected)

@@ -102,8 +102,8 @@ impl Segments {
         let multihash = *block.multihash();
         if let Some(location) = batch.locate(&multihash)?
             && !self.reader.is_damaged(&multihash, &location)
-            // If recovery couldn't read all of this segment or a later one, the unread part may contain a tombstone for
-            // the block, so write the block again.
+            // Don't trust the stored copy if recovery couldn't read all of its segment or a later one: the unread part
+            // may contain a tombstone for the block. The block is then written again.
             && !self.space.has_unread_from(location.segment)
             && (batch.is_changed(&multihash) || self.reader.has_intact(block))
         {

@@ -1,8 +1,9 @@
 //! Backfill: adds missing index entries for old records, which precede the index's checkpoint and so aren't replayed.
 //!
-//! For a [`DeadRecordTracking::Unlisted`] segment, the index lacks the `DeadRecords` entries; for a
-//! [`DeadRecordTracking::Unread`] segment, it may lack blocks too. In both cases, the tombstones of all later segments
-//! must be applied as well. Each step is idempotent, and the tracking states are updated last, so a crash does no harm.
+//! For a [`DeadRecordTracking::Unlisted`] segment, the index lacks the `DeadRecords` entries, which list deleted and
+//! superseded copies of blocks; for a [`DeadRecordTracking::Unread`] segment, it may lack blocks too. In both cases,
+//! the tombstones of all later segments must be applied as well. Each step is idempotent, and the tracking states are
+//! updated last, so a crash does no harm.
 
 use crate::batch::IndexBatch;
 use crate::failure::StoreFailure;
@@ -38,8 +39,9 @@ pub(crate) fn backfill(
                 }
             }
             RecordKind::Tombstone(multihash) => {
-                // Apply the tombstone only to a block in an `Unread` segment. A block in any other segment has been
-                // reported as present in the meantime, and callers may rely on that.
+                // Let this old tombstone delete its block only if that block is in a segment that couldn't be read
+                // before (`Unread`). A block in any other segment has been reported as present in the meantime, and
+                // callers may rely on that.
                 let is_deleted =
                     |at: BlockLocation| is_earlier(at) && space.tracking(at.segment) == DeadRecordTracking::Unread;
                 if batch.locate(&multihash)?.is_some_and(is_deleted) {

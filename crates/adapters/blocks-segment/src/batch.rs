@@ -89,8 +89,8 @@ impl IndexBatch {
         Ok(())
     }
 
-    /// Points the index at the copy that compaction made of a live record. The original isn't listed as dead, because
-    /// its segment is marked [`DeadRecordTracking::Emptying`].
+    /// Points the index at the copy that compaction made of a live record. The original record needn't be listed as
+    /// dead, because its whole segment is marked as being compacted ([`DeadRecordTracking::Emptying`]).
     pub(crate) fn add_copy(&mut self, multihash: &Multihash, at: BlockLocation) -> Result<(), StoreFailure> {
         *self.location_mut(multihash)? = Some(at);
         Ok(())
@@ -157,8 +157,8 @@ impl IndexBatch {
         for (multihash, (before, after)) in &self.dead_record_rows {
             if before.tombstone != after.tombstone {
                 let bytes = RecordKind::Tombstone(*multihash).record_bytes(0);
-                // Skip the previous tombstone's segment if it no longer exists: compaction may have removed it after
-                // the block was put again.
+                // The block's previous tombstone is no longer needed, so subtract it from its segment's usage. That
+                // segment may be gone: compaction may have removed it after the block was put again.
                 change(before.tombstone.filter(|segment| space.usage(*segment).is_some()), &|usage| {
                     usage.needed_tombstone_bytes = usage.needed_tombstone_bytes.saturating_sub(bytes);
                 });

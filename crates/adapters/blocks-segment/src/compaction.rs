@@ -83,8 +83,8 @@ impl Segments {
             self.roll_if_outgrown(0)?;
         }
         if self.more_files == FileHandleAvailability::Refused {
-            // No new segment file can be opened, so skip this step: the copied records would push the active segment
-            // even further past its limits.
+            // Too many files are open to start a new segment, so skip this compaction step: the copied records would
+            // push the active segment even further past its limits.
             return Ok(());
         }
         let emptied = match self.compaction.take() {
@@ -110,8 +110,8 @@ impl Segments {
                     emptied.left.push_front(entry);
                     break;
                 }
-                // The segment's file has been deleted, so skip the unreadable block and copy the remaining records now,
-                // instead of waiting until the block is repaired.
+                // An unreadable block normally suspends the compaction of its segment until the block is repaired. But
+                // this segment's file has been deleted, so skip the block and copy the remaining records now.
                 RecordCompactionOutcome::Unreadable(_) if self.reader.files().is_missing(emptied.segment) => {}
                 RecordCompactionOutcome::Unreadable(multihash) => unreadable = Some(multihash),
             }
@@ -209,7 +209,7 @@ impl Segments {
             match found {
                 ScannedRegion::Record { entry, .. } => left.push_back(entry),
                 ScannedRegion::Gap(range) if range.start < records_end => return Ok(None),
-                // A gap after the last record is just the damaged footer, so no record is lost.
+                // An unreadable region after the last record is just the damaged footer, so no record is lost.
                 ScannedRegion::Gap(_) => {}
             }
         }
@@ -349,6 +349,6 @@ const READS_MAX: usize = 2;
 /// The minimum percentage of dead bytes in a segment for `CompactionThreshold::Thorough` to compact it.
 const THOROUGH_PERCENT: u64 = 10;
 
-// Page padding counts as dead bytes, so it must stay below the compaction threshold. Otherwise compaction would copy
-// the same blocks forever.
+// The padding that aligns group commits to pages counts as dead bytes, so its share must stay below the compaction
+// threshold. Otherwise a segment of fresh copies would qualify for compaction again, forever.
 const _: () = assert!(THOROUGH_PERCENT * crate::active::BATCH_PER_PADDING_MIN > 100);

@@ -56,8 +56,9 @@ impl SegmentFiles {
     }
 
     pub(crate) fn is_missing(&self, segment: u64) -> bool {
-        // Check the file first and the segment set second. Compaction removes a segment from the set before it deletes
-        // the file, so in this order a compacted segment is never reported as missing.
+        // A segment is missing if its file is gone but it is still in `segments`. Check the file first: compaction
+        // removes a segment from `segments` before it deletes the file, so in this order a compacted segment is never
+        // reported as missing.
         self.disk.open(&file_name(segment)).is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
             && self.contains(segment)
     }

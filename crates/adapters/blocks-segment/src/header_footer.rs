@@ -45,7 +45,8 @@ pub(crate) fn read_trailer(file: &dyn DiskFile, mark: RecordMagic) -> io::Result
 /// The footer of a sealed segment, if intact.
 pub(crate) fn read_table(file: &dyn DiskFile, mark: RecordMagic) -> io::Result<Option<SealedSegmentFooter>> {
     let Some(trailer) = read_trailer(file, mark)? else { return Ok(None) };
-    // The trailer is intact and says that the table fits the file, so the allocation is no larger than the file.
+    // This allocation can't exceed the file's size: `read_trailer` has checked that the footer's table fits into the
+    // file.
     let mut table = vec![0; trailer.table_bytes as usize];
     read_or_zero(file, &mut table, trailer.table_from)?;
     let is_possible = |entry: &FooterEntry| {

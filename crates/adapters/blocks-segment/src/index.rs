@@ -262,7 +262,8 @@ fn decode_usage(key: &[u8], value: &[u8]) -> Option<(u64, SegmentUsage)> {
     let segment = u64::from_be_bytes(key.get(1..)?.try_into().ok()?);
     let (live, tombstones, needed, code) = match value.as_chunks::<8>() {
         (&[live, tombstones, needed], &[code]) => (live, tombstones, needed, code),
-        // Index version 1 stored only the first two counters.
+        // A segment's usage entry from index version 1 has only the live bytes and the tombstone bytes. That version
+        // didn't list dead records.
         (&[live, tombstones], []) => (live, tombstones, [0; 8], DeadRecordTracking::Unlisted as u8),
         _ => return None,
     };

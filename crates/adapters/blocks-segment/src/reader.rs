@@ -113,8 +113,9 @@ impl SegmentReader {
         let header_bytes = kind.header_bytes() as usize;
         let length = header_bytes + bytes_max.min(location.length as usize);
         let Some(record) = self.read_at(&location, location.offset, length)? else { return Ok(None) };
-        // The record magic is taken from the record itself. It is only needed to find records in damaged segments; here
-        // the index gives the offset, and the header's own checksum covers offset, multihash and length.
+        // Decoding the header needs the segment's record magic, so take it unchecked from the record's first bytes.
+        // That is safe: the magic only serves to find records in damaged segments. Here the index gives the offset, and
+        // the header's checksum covers offset, multihash and length.
         let mark = record.first_chunk().copied().map(RecordMagic);
         let header = mark.and_then(|mark| RecordHeader::decode(&record, mark, location.offset));
         let Some(header) = header.filter(|header| header.kind == kind && header.length == location.length) else {

@@ -56,8 +56,8 @@ impl IndexRebuilder {
             return false;
         };
         self.rebuilds_left = rebuilds_left;
-        // Close the damaged database by dropping all handles to it. The placeholders that replace them are never used,
-        // because the store is poisoned at this point.
+        // Close the damaged index by dropping all handles to it. The empty index and reader that replace them below are
+        // only placeholders, and are never used because the store is poisoned at this point.
         *reader.0.write() = None;
         let damaged = segments.reader.take_damaged();
         segments.index = BlockIndex::new(Arc::new(MemoryTable::new()));
@@ -69,8 +69,8 @@ impl IndexRebuilder {
         let incomplete = incomplete_segments(segments, &rebuilt);
         if !incomplete.is_empty() {
             error!(incomplete_segments = ?incomplete, "block_index_not_rebuilt");
-            // Save a checkpoint, so that the next recovery knows how far the segments were synced. Ignore errors: the
-            // store stays poisoned either way.
+            // The rebuilt index lacks records, so the store stays poisoned. Still save a checkpoint, so that the next
+            // recovery knows how far the segments were synced. An error here changes nothing, and is ignored.
             let checkpoint = IndexCheckpoint { up_to: rebuilt.active.synced(), blocks: rebuilt.blocks };
             let _ = rebuilt.index.write([], [], [], checkpoint).and_then(|()| rebuilt.index.flush());
             return false;

@@ -264,7 +264,8 @@ impl StoreRecovery {
 
     /// The numbers and record magics of all segments with a readable header, in order.
     fn read_headers(&mut self) -> Result<Vec<(u64, RecordMagic)>, OpenError> {
-        // After a process crash, the directory may have unsynced entries that a power cut could still lose.
+        // Sync the directory before listing it: after a process crash, it may have unsynced entries that a power cut
+        // could still lose.
         self.disk.sync_directory().map_err(StoreFailure::to(|| "sync the directory"))?;
         let names = self.disk.list().map_err(StoreFailure::to(|| "list the directory"))?;
         let mut numbers: Vec<u64> = names.iter().filter_map(|name| segment_of(name)).collect();
@@ -342,8 +343,8 @@ impl StoreRecovery {
     /// last record.
     fn end_backfill(&mut self, tail: RecordPosition) -> Result<(), StoreFailure> {
         self.checkpoint.up_to = tail;
-        // Go from newest to oldest: whenever the oldest incompletely tracked segment changes, the compaction priorities
-        // of all segments are recomputed.
+        // Update the segments from newest to oldest, so that the oldest incompletely tracked segment changes as seldom
+        // as possible. Each such change recomputes the compaction priorities of all segments.
         for (segment, tracking) in std::mem::take(&mut self.backfilled).into_iter().rev() {
             let lacks_tombstones = self.space.tracking(segment) == DeadRecordTracking::Unread
                 && self.failing.last().is_some_and(|failing| segment < *failing);
@@ -407,8 +408,8 @@ impl StoreRecovery {
                 && let Some(multihash) = entry.kind.multihash()
                 && self.index.get(multihash).map_err(StoreFailure::of_index("read"))?.is_some()
             {
-                // This record may be a torn write, and the index already has another copy of the block. Keep that copy,
-                // and list this record as dead.
+                // This damaged record is past the synced end, so it may be a torn write, and the index already has
+                // another copy of the block. Keep that copy, and list this record as dead.
                 let mut batch = IndexBatch::new(&self.index);
                 batch.add_dead(multihash, segment.number)?;
                 self.write(batch)?;

@@ -304,8 +304,8 @@ impl Segments {
 
     /// Starts a new segment if the active one is too full for `bytes`, unless too many files are open.
     pub(crate) fn roll_if_outgrown(&mut self, bytes: u64) -> Result<(), StoreFailure> {
-        // `Refused` means that the open file limit was just hit. The rest of this group commit then doesn't try to
-        // create a segment.
+        // If creating a segment has just failed at the open file limit (`Refused`), don't try again during this group
+        // commit.
         if self.more_files != FileHandleAvailability::Refused && self.is_outgrown(bytes) { self.roll() } else { Ok(()) }
     }
 

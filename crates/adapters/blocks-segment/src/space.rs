@@ -173,7 +173,8 @@ impl SpaceAccounting {
         let tombstone_bytes = if keeps_all { usage.tombstone_bytes } else { usage.needed_tombstone_bytes };
         let dead_bytes = bytes.saturating_sub(usage.live_bytes + tombstone_bytes);
         let percent = match usage.tracking {
-            // Finish an interrupted compaction first: until it is done, no tombstone in a later segment can be dropped.
+            // Give top priority to a segment whose compaction was interrupted: until that is done, no tombstone in a
+            // later segment can be dropped.
             DeadRecordTracking::Emptying => u64::MAX,
             DeadRecordTracking::Complete
             | DeadRecordTracking::Gaps

@@ -365,7 +365,8 @@ impl SegmentStore {
         // Replace the sender with a disconnected one. Dropping the old sender closes the queue, which makes the writer
         // thread exit.
         *self.requests.lock() = mpsc::channel().0;
-        // Keep both locks while joining, so that a concurrent call to `stop` also waits until all threads have exited.
+        // Hold the locks on `writer` and `readers` while joining the threads, so that a concurrent call to `stop` also
+        // waits until all of them have exited.
         let mut writer = self.writer.lock();
         let mut readers = self.readers.lock();
         for thread in writer.take().into_iter().chain(readers.drain(..)) {

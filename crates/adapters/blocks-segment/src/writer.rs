@@ -100,8 +100,8 @@ impl WriterThread {
             let requests = self.gather(first);
             if let Some(closing) = self.serve(requests) {
                 let flushed = self.segments.flush();
-                // Release the writer's files before replying. The reader threads still have the directory open; they
-                // exit later, and `close` waits for them.
+                // Release the writer's files before replying to the request to close the store. The reader threads
+                // still have the directory open; they exit later, and `close` waits for them.
                 drop(self);
                 let _ = closing.send(flushed);
                 return;

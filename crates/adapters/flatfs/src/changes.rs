@@ -62,7 +62,7 @@ fn sync_shard(shard: &Path, access: AccessMode) -> io::Result<()> {
 
 fn sync_one(path: &Path, access: AccessMode) -> io::Result<()> {
     match unless_unwritable(sync_path(path, access), access) {
-        // The file has been deleted. Syncing its directory makes the deletion durable.
+        // A deleted file needs no sync of its own: syncing its directory makes the deletion durable.
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
         result => result.map_err(|error| at(path, &error)),
     }

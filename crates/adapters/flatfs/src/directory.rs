@@ -101,8 +101,9 @@ impl FlatfsDirectory {
         }
         let mut is_suspect = self.page_cache.is_inherited(metadata.modified()?);
         if is_suspect && self.page_cache.evict_once(paths, &file) {
-            // After the eviction, a local file system reads from the disk. Other file systems may have a second cache
-            // below the kernel's, so their data still can't be trusted.
+            // The file predates this open, so its cached pages might have hidden a failed write. Now that they are
+            // evicted, a local file system reads from the disk. Other file systems may have a second cache below the
+            // kernel's, so there the file stays suspect.
             is_suspect = self.file_system == FileSystem::Other;
         }
         let mut bytes = vec![0; length as usize];

@@ -24,9 +24,9 @@ impl DirectoryFlusher {
     /// errors on the volume.
     pub(crate) fn new(directory: &FlatfsDirectory) -> Self {
         if directory.file_system == FileSystem::Local && directory.access == AccessMode::ReadWrite {
-            // Sync once now and discard the result. `syncfs` also reports old errors that no process has seen yet,
-            // which would fail the first flush on a repaired disk. Such an error can only affect files written before
-            // the store was opened, and those aren't assumed to be durable anyway.
+            // Sync the volume once now, only to clear its earlier write errors. `syncfs` also reports old errors that
+            // no process has seen yet, which would fail the first flush on a repaired disk. Such an error can only
+            // affect files written before the store was opened, and those aren't assumed to be durable anyway.
             let _earlier_error = sync_volume(directory);
         }
         let changes = match directory.file_system {

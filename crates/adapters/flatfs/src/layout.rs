@@ -8,7 +8,7 @@ use blockraft_blocks::kubo_layout::entries::BlockDirectoryEntries;
 use blockraft_blocks::kubo_layout::sharding::ShardingScheme;
 
 /// Checks that puts and deletes can change the root and all shard directories, because a failed put or delete would
-/// stop the member later. The directory `TEMPORARY` must not exist.
+/// stop the member later. The temporary directory (`TEMPORARY`) must not exist when this is called.
 pub(crate) fn check_writable(root: &Path, sharding: ShardingScheme) -> io::Result<()> {
     check_changeable(root).map_err(|error| {
         io::Error::new(error.kind(), format!("{error}: make the directory writable, or open it read-only"))
@@ -27,8 +27,8 @@ fn check_shard(root: &Path, device: u64, shard: &Path) -> io::Result<()> {
         let text = "a file has the name of a shard directory: move it out of the store";
         return Err(io::Error::new(ErrorKind::NotADirectory, text));
     }
-    // A bind mount has the same device ID, so detect it with a trial rename. Linux fails a rename across mounts with
-    // `EXDEV` even if the source doesn't exist.
+    // A shard directory that is a bind mount has the same device ID as the store's root, so detect it by attempting a
+    // rename. Linux fails a rename across mounts with `EXDEV` even if the source doesn't exist.
     let crosses_mounts = || {
         fs::rename(root.join(TEMPORARY), shard.join(TEMPORARY))
             .is_err_and(|error| error.kind() == ErrorKind::CrossesDevices)

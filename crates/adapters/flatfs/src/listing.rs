@@ -49,8 +49,9 @@ impl BlockListing {
                     return Ok(Some(cid));
                 }
             } else {
-                // Descend into the entry, but report a failure only for a shard directory. Other entries are searched
-                // only for misplaced blocks, so they needn't be readable directories.
+                // This entry isn't a block file, so try to list it as a directory. Report a failure only for a shard
+                // directory: other entries are searched only for misplaced blocks, so they needn't be readable
+                // directories.
                 let entered = self.enter(path.to_owned(), BlockDirectoryEntries::of_shard);
                 if entry.is_shard(self.sharding) {
                     entered?;

@@ -96,9 +96,9 @@ impl Flatfs {
 
     /// Sets the free space that puts through this handle and its later clones must leave on the volume.
     ///
-    /// A member needs space for its Raft log and block list even to delete blocks, and they are often on the same
-    /// volume. The default is 2 GiB, or a quarter of the volume if that is less, so that a small volume can still hold
-    /// blocks. Unless `bytes` is 0, puts also leave 1,024 inodes, or a quarter of all if that is less.
+    /// A member needs space for its Raft log and the replicated block list even to delete blocks, and they are often on
+    /// the same volume. The default is 2 GiB, or a quarter of the volume if that is less, so that a small volume can
+    /// still hold blocks. Unless `bytes` is 0, puts also leave 1,024 inodes, or a quarter of all if that is less.
     ///
     /// Free space is measured once per batch, so concurrent batches and new shard directories can use a little of the
     /// reserve. Replacing a damaged file and writing the store's label may use it too.
@@ -160,16 +160,16 @@ impl Flatfs {
             && stored.bytes == bytes
         {
             if !stored.is_suspect || directory.access == AccessMode::ReadOnly {
-                // Add the file to the next flush even though it is unchanged: a concurrent put may have just written
-                // it, and not yet added it.
+                // The file already has the right bytes, but register it for the next flush anyway: a concurrent put may
+                // have just written it without registering it yet.
                 self.shared.flusher.note(paths);
                 return Ok(());
             }
             durability = SyncMode::BeforeRename;
         }
         match directory.write(paths, bytes, durability).map_err(quota_as_full) {
-            // There is no space for a second copy, so rewrite the identical file in place. A member must be able to
-            // replay its log on a full volume.
+            // The existing file has the right bytes, but they may not be on the disk, and there is no space for a
+            // second copy. Rewrite the file in place: a member must be able to replay its log on a full volume.
             Err(error) if error.kind() == ErrorKind::StorageFull && durability == SyncMode::BeforeRename => {
                 directory.rewrite_in_place(paths, bytes).map_err(quota_as_full)?;
             }

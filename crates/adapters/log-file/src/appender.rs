@@ -43,8 +43,8 @@ impl LogAppender {
             last.map(|last| TailSegment { segment: Arc::clone(&last.segment), end: last.bytes, length: last.bytes });
         drop(index);
         if let Some(TailSegment { segment, end, .. }) = &tail {
-            // Durably remove any torn frame. Otherwise its sectors could mix with those of the next frame, which gets
-            // the same number.
+            // Truncate the last segment after its last intact frame, and sync it. Otherwise the sectors of a torn frame
+            // could mix with those of the next frame written, which gets the same frame number.
             segment.file.truncate(*end)?;
             segment.file.sync()?;
         }

@@ -112,8 +112,9 @@ impl LogReader for EntryReader {
             return Err(ReadError::Poisoned);
         }
         let entries = self.entries_with_verified_heads(group, first, last, bytes_max)?;
-        // The first entry needs no digest chain check: it was checked when it was loaded or written, and its checksum
-        // shows that its metadata hasn't changed since.
+        // Check that each entry's chain digest follows from that of the entry before it. The first entry needs no such
+        // check: it had one when it was loaded or written, and its checksum shows that its metadata hasn't changed
+        // since.
         let mut chain = None;
         for entry in &entries {
             if !entry.body_matches_head() || chain.is_some_and(|chain| !entry.head.follows(chain)) {

@@ -19,7 +19,8 @@ pub(crate) fn next_oldest(index: &LogFileIndex) -> Option<u64> {
             segments += 1;
             bytes += usage.bytes;
         }
-        // Copy live entries only if that frees several segments that are at least three quarters garbage. A single such
+        // The segments up to here can be deleted if they have no live entries. Otherwise those entries must be copied,
+        // which is worthwhile only if it frees several segments that are at least three quarters garbage. A single such
         // segment is usually where a busy group's log begins, and the next compaction frees it without copying.
         if live_bytes == 0 || (segments > 1 && live_bytes <= bytes / 4) {
             oldest = Some(*next);
@@ -32,7 +33,7 @@ pub(crate) fn next_oldest(index: &LogFileIndex) -> Option<u64> {
 ///
 /// The entries total at most `bytes_max` bytes, unless a single entry is larger.
 pub(crate) fn entries_before(index: &LogFileIndex, oldest: u64, bytes_max: u64) -> Vec<(GroupId, LogIndex, LogIndex)> {
-    // Oldest segment first, or successive calls could copy the same entries again and again.
+    // Take the entries of the oldest segment first, or successive calls could copy the same entries again and again.
     let segments = index.segments.range(..oldest).filter(|(_, usage)| usage.live_bytes != 0);
     let slots = || index.groups.iter().flat_map(|(id, group)| group.slots.iter().map(|(at, slot)| (*id, *at, slot)));
     let mut chosen = Vec::new();

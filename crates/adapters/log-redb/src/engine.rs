@@ -37,8 +37,8 @@ impl RedbLogEngine {
     ) -> Result<Self, OpenError> {
         let mut builder = Builder::new();
         builder.set_cache_size(cache_bytes).set_check_integrity_on_open(true);
-        // Catch panics, since redb can panic on a damaged file. This is the only call in which it reads unverified
-        // bytes.
+        // Catch panics, since redb can panic on a damaged file. Opening is the only time that redb reads unverified
+        // bytes: later reads are checked by `PageVerifyingFile`.
         let opened = catch_unwind(AssertUnwindSafe(|| builder.create_with_backend(PageVerifyingFile::new(file))));
         let database = opened.map_err(|_| OpenError::Damaged("redb panicked".into()))?.map_err(OpenError::of)?;
         Ok(Self { database, poisoned: AtomicBool::new(false), directory })

@@ -53,8 +53,9 @@ fn options(config: RocksLogConfig, open_files_max: usize) -> Result<Options, Err
     // Don't recycle write-ahead log files. They would sync faster, but a replay mistakes their leftover contents for
     // records or for damage, and then drops acknowledged writes or fails.
     options.set_recycle_log_file_num(0);
-    // `avoid_flush_during_recovery` and `reuse_manifest_on_open` must stay off. After a failed sync, the old files may
-    // be intact only in the page cache, so opening the database must copy what it replays into new files.
+    // Leave RocksDB's options `avoid_flush_during_recovery` and `reuse_manifest_on_open` at their default, off. After a
+    // failed sync, the old files may be intact only in the page cache, so opening the database must copy what it
+    // replays into new files.
     options.set_write_buffer_size(config.memtable_bytes);
     options.set_max_write_buffer_number(MEMTABLES_MAX);
     // Delay RocksDB's compactions, so that SST files accumulate until the Raft log is compacted. Merging them earlier

@@ -237,8 +237,8 @@ pub(crate) fn format(path: &Path) -> Result<(), FormatError> {
         LockError::Held => FormatError::Locked { path: path.to_path_buf() },
         LockError::Io(source) => io(source),
     })?;
-    // Refuse if there is a `FORMAT` file or any watermark: a log that lost its `FORMAT` file must not be mistaken for
-    // an interrupted initialization.
+    // Refuse to format the directory if it has a `FORMAT` file or any watermark file: a log that lost its `FORMAT` file
+    // must not be mistaken for an interrupted initialization.
     if directory::read_format(path).map_err(io)? != FormatVersionRecord::Missing
         || !directory.watermarks().map_err(io)?.is_empty()
     {
@@ -370,8 +370,8 @@ fn check_watermark(group: GroupId, state: &mut LogState, mark: &WatermarkRecord)
         Some(term) if acknowledged.term < term => {
             return Err(OpenError::ForeignAcknowledged { group, acknowledged });
         }
-        // The entry here is older than the acknowledged one, so the database lost a truncation and the entries written
-        // after it.
+        // The log's entry at the acknowledged index has an older term than the watermark records. So the database lost
+        // the truncation that removed this entry, and the entries written afterwards.
         Some(term) if term < acknowledged.term => is_cut = true,
         // The acknowledged entry is lost only if its index is past the end of the log. Otherwise it is present, or was
         // compacted and therefore committed.

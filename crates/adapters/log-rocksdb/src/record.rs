@@ -83,7 +83,7 @@ pub(crate) fn decode_entry(group: GroupId, index: LogIndex, value: &[u8]) -> Res
         [BLANK] => EntryKind::Blank,
         [COMMAND] => EntryKind::Command,
         [MEMBERSHIP] => {
-            // Membership entries have no body: the rest is the configuration.
+            // A membership entry has no body, so all remaining bytes of the value encode the membership configuration.
             let membership = Membership::decode(core::mem::take(&mut rest));
             EntryKind::Membership(Box::new(membership.map_err(|_| RecordDamage("no configuration"))?))
         }

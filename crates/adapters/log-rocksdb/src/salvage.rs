@@ -108,8 +108,9 @@ fn salvage(damaged: &Path, to: &Path, applied: &BTreeMap<GroupId, Anchor>) -> Re
     match db.as_ref().map(records) {
         Some(Ok(records)) => groups.extend(records.into_keys()),
         Some(Err(LogAuditError::ForeignKey)) => return Err(no_beginning("the database has an unknown key")),
-        // The scan for groups also fails on a damaged record that was overwritten long ago. Continue with the groups
-        // that are known otherwise, and look up their records one by one.
+        // The database didn't open, or listing its groups failed, which even a damaged record that was overwritten long
+        // ago can cause. Continue with the groups known from the watermark files and `applied`, and look up their
+        // records one by one.
         Some(Err(LogAuditError::Damaged { .. } | LogAuditError::Failed(_))) | None => {
             if groups.is_empty() {
                 return Err(no_beginning("no group record or watermark was found"));
@@ -159,8 +160,8 @@ fn copy(
 ) -> Result<(), SalvageCopyFailure> {
     let group = old.group;
     let last = run.last.position;
-    // Use at least the term of the applied entry. If the loss were recorded with an earlier term, a later reset to the
-    // applied position would clear it.
+    // The new log's term must be at least that of the last applied entry. The log records its lost tail with this term,
+    // and with an earlier one, a reset to the applied position would wrongly clear that record.
     let least = HardState { term: last.term.max(applied_term), voted_for: None };
     let recorded = newest(least, record.map(|record| record.hard_state));
     let hard_state = newest(recorded, mark.map(|mark| mark.hard_state));

@@ -238,8 +238,8 @@ impl RocksLog {
         } else if seen == (WatermarkRecord { position: seen.position, ..mark }) {
             member.watermark.raise(group, seen.position)?
         } else {
-            // More than the position has changed, so sync the watermark now. The term and vote must be durable in it
-            // before the caller gets its receipt.
+            // The watermark differs in more than the log position, for example in the term or vote, so sync it now.
+            // Those must be durable in the watermark before the caller gets its receipt.
             member.watermark.put_synced(group, seen)?;
             WriteDurability::Synced
         };

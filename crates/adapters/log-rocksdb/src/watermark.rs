@@ -138,8 +138,8 @@ impl Watermark {
         let mut watermark = Self { file, mark, sequence: first.max(second), spare, unsynced_raises: 0 };
         let is_level = matches!(slots, [WatermarkSlotContent::Mark(_, one), WatermarkSlotContent::Mark(_, other)] if one == mark && other == mark);
         if !is_level {
-            // Write the record twice, so that both slots are synced: first the spare slot, then the slot that was
-            // current until now.
+            // The file's two slots don't both hold the current record. Write it twice, so that both are synced: first
+            // the spare slot, then the slot that was current until now.
             watermark.put_synced(group, mark)?;
             watermark.put_synced(group, mark)?;
         }

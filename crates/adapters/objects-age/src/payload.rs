@@ -11,7 +11,8 @@ use crate::key::EncryptionKey;
 
 /// Overwrites the plaintext with the ciphertext, so that a large object isn't in memory twice.
 pub(crate) fn encrypt(encryptor: Encryptor, mut object: Vec<u8>) -> io::Result<Vec<u8>> {
-    // Buffers ciphertext until the plaintext that it will overwrite has been read.
+    // Encryption is in place, so ciphertext waits in this buffer until the plaintext that it will overwrite has been
+    // read.
     let pending = RefCell::new(Vec::new());
     let mut writer = encryptor.wrap_output(PendingBytes(&pending))?;
     let mut read = 0;
@@ -65,8 +66,9 @@ pub(crate) fn decrypt(key: &EncryptionKey, header: &AgeHeader, chunks: Vec<u8>, 
         .ok()?
         .decrypt([key.identity()].into_iter())
         .ok()?;
-    // Seek to an odd offset first, to load the chunk. If a seek targets the start of a chunk that isn't loaded, the
-    // `age` reader reads the end of the file, which we may not have fetched.
+    // Work around the `age` reader: a seek to the start of a chunk that isn't loaded makes it read the end of the file,
+    // which we may not have fetched. So first load the chunk by seeking to an odd offset, which is never a chunk's
+    // start.
     reader.seek(SeekFrom::Start(range.start | 1)).ok()?;
     reader.seek(SeekFrom::Start(range.start)).ok()?;
     let length = (range.end - range.start) as usize;

@@ -66,8 +66,8 @@ impl EncryptedObjects {
     ) -> Result<Result<AgeHeader, HeaderError>, ObjectError> {
         let guess = stored.unwrap_or(u64::MAX).clamp(1, HEADER_BYTES_MAX as u64);
         let mut start = self.read_stored(name, 0..guess, &|_| ()).await?.unwrap_or_default();
-        // A read past the end of an object fails, so the first read may have returned nothing for a short object of
-        // unknown length. Read its header in growing steps.
+        // If the bytes read so far don't contain the whole header, read more in growing steps. The first read may even
+        // have returned nothing: a read past the end of an object fails, and the object's length may be unknown.
         while start.len() < length_needed(&start) && length_needed(&start) <= HEADER_BYTES_MAX {
             let range = 0..length_needed(&start) as u64;
             match self.read_stored(name, range, &|_| ()).await? {

@@ -36,8 +36,8 @@ impl StoreLocation {
             (Self::Directory(root), None) => of_disk(root, error),
             (Self::Bucket { server: server @ ServerInfo { endpoint, .. }, .. }, None) => {
                 match of_server(endpoint, verb, error) {
-                    // The server treated the bucket's name as an object key, so the endpoint's URL already names a
-                    // bucket.
+                    // A listing that fails with "not found" means that the server treated the bucket's name as an
+                    // object key. That happens if the endpoint's URL already includes a bucket.
                     (NotFound, _) if verb == "list" => {
                         (Refused, format!("the endpoint {endpoint} names a bucket; leave that out of AWS_ENDPOINT_URL"))
                     }

@@ -17,7 +17,8 @@ pub(crate) fn is_requested(request: &HttpRequest) -> bool {
 /// Validates a successful listing response. It must be a complete XML listing, and either the last page or one with a
 /// continuation token.
 pub(crate) async fn checked(response: HttpResponse) -> Result<HttpResponse, HttpError> {
-    // Report these failures as `Unavailable`, because callers may skip `Refused` errors.
+    // Report an invalid listing as `Unavailable` rather than `Refused`, because callers may ignore a `Refused` error
+    // and continue.
     let fail = |text: &str| Err(HttpError::new(HttpErrorKind::Unknown, ObjectError::new(ErrorKind::Unavailable, text)));
     let (mut head, body) = response.into_parts();
     let body = short_body::read_up_to(body.bytes_stream(), PAGE_BYTES_MAX).await?;

@@ -53,8 +53,8 @@ impl ObjectStoreAdapter {
         let too_short = match cause::<RetryError>(&error) {
             Some(response) => response.status() == Some(reqwest::StatusCode::RANGE_NOT_SATISFIABLE),
             None if cause::<HttpError>(&error).is_some() || cause::<ObjectError>(&error).is_some() => false,
-            // `object_store` has no public error type for an invalid range, so compare the range with the object's
-            // size.
+            // The cause may be a range past the object's end, for which `object_store` has no public error type. To
+            // find out, fetch the object's size.
             None => self.inner.head(path).await.is_ok_and(|object| object.size < range.end),
         };
         if too_short { Ok(None) } else { Err(error) }

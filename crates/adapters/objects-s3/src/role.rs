@@ -45,8 +45,8 @@ impl<'a> AssumeRoleSettings<'a> {
                 (STS, Key::StsEndpoint, ProxyMode::Proxied, config)
             }
             "container" => {
-                // Default to an empty token file: `object_store` accepts a full URI only together with a token file,
-                // and ECS provides none.
+                // Default to an empty authorization token file: `object_store` accepts a container credentials URI only
+                // together with a token file, and ECS provides none.
                 let file = (Key::ContainerAuthorizationTokenFile, variables.get(CONTAINER_FILE).unwrap_or("/dev/null"));
                 (CONTAINER, Key::ContainerCredentialsFullUri, ProxyMode::Direct, vec![file])
             }

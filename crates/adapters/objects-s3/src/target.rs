@@ -52,7 +52,7 @@ impl Target {
 impl FromStr for Target {
     type Err = ObjectError;
 
-    // No error quotes the text, since a URL may contain a password.
+    // The error messages never quote `text`, since a URL may contain a password.
     fn from_str(text: &str) -> Result<Self, ObjectError> {
         let text = text.trim_end_matches(['\r', '\n']);
         if text.trim().is_empty() {

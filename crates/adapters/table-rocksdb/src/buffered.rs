@@ -88,7 +88,8 @@ impl<T: Table> BufferedTable<T> {
         if writing.has_failed {
             return Err(WriteError { source: "an earlier write to the table failed".into() });
         }
-        // Set the flag before writing, so that a panic counts as a failure and `drop` doesn't repeat the write.
+        // Set `has_failed` before the write and clear it on success, so that a panic counts as a failure and `drop`
+        // doesn't repeat the write.
         writing.has_failed = true;
         write(&mut writing.worker).inspect(|()| writing.has_failed = false)
     }
@@ -140,7 +141,7 @@ impl<T: Table> SharedBufferedTable<T> {
     /// Writes the buffer that has filled up, if there is one, to the wrapped table, and then discards that buffer.
     fn pass_on(&self) -> Result<(), WriteError> {
         let Some(full) = self.buffers.read().full.clone() else { return Ok(()) };
-        // Holding the read lock during this write blocks nobody: a full buffer is never modified.
+        // Holding the buffer's read lock while writing it to the table blocks nobody: a full buffer is never modified.
         (self.write)(&self.table, &full.read().sorted())?;
         self.buffers.write().full = None;
         Ok(())
@@ -149,8 +150,9 @@ impl<T: Table> SharedBufferedTable<T> {
 
 impl<T: Table> Table for BufferedTable<T> {
     fn view(&self) -> Box<dyn View + '_> {
-        // Hold both locks so that no rotation or write happens while the view is built. The underlying view may already
-        // include the full buffer's changes, which is harmless. A batch bypasses the buffers only while both are empty.
+        // Lock the buffers, so that they are neither swapped nor written to while the view is built. The wrapped
+        // table's view may already include the full buffer's changes, which is harmless. It can't be newer than the
+        // buffers, because a batch bypasses them only while both are empty.
         let buffers = self.shared.buffers.read();
         let filling = buffers.filling.read();
         let mut view = self.shared.table.view();

@@ -55,8 +55,8 @@ impl View for BufferedView<'_> {
         let mut page = limit;
         while found.len() < limit && first.as_slice() < range.end {
             let below = self.below.scan(KeyRange { first: &first, end: range.end }, page)?;
-            // If the page is full, `below` may have more keys, so merge buffered changes only up to the page's last
-            // key.
+            // If the underlying view (`below`) returned a full page, it may have more keys, so merge buffered changes
+            // only up to the page's last key.
             let end = match below.last() {
                 Some((last, _)) if below.len() == page => [last.as_slice(), &[0]].concat(),
                 _ => range.end.to_vec(),

@@ -20,8 +20,8 @@ impl DatabaseHealth {
     /// The health of the database in the directory `path`, including damage that an earlier process recorded.
     #[must_use]
     pub fn of(path: &Path) -> Self {
-        // Treat an error as "not marked": an unreadable directory is no evidence of damage, and opening the database
-        // will report it.
+        // If checking for the damage marker file fails, assume that there is none: an unreadable directory is no
+        // evidence of damage, and opening the database will report it.
         let is_marked = matches!(path.with_extension(MARKER).try_exists(), Ok(true));
         Self { path: path.to_owned(), is_damaged: is_marked.into() }
     }
@@ -64,7 +64,8 @@ impl DatabaseHealth {
         let kind = cause.downcast_ref::<rocksdb::Error>().map(rocksdb::Error::kind);
         let is_wrong =
             matches!(kind, Some(ErrorKind::Corruption | ErrorKind::InvalidArgument | ErrorKind::NotSupported));
-        // Rule out transient system errors: RocksDB also reports a file that it can't access as corruption.
+        // Don't count a transient system error, such as too many open files, as damage: RocksDB also reports a file
+        // that it can't access as corruption.
         let passes = PASSING.iter().any(|errno| names(cause, *errno));
         if !passes && (is_wrong || names(cause, Errno::NOENT)) {
             self.mark_damaged();
@@ -99,11 +100,12 @@ impl DatabaseHealth {
     fn does_disk_work(&self) -> bool {
         let works = |probe: PathBuf| {
             let synced = File::create(&probe).and_then(|file| file.sync_all());
-            // If the removal fails, the next probe reuses the empty file.
+            // Ignore a failure to remove the empty probe file: the next disk check reuses it.
             let _ = fs::remove_file(probe);
             synced.is_ok()
         };
-        // The directory may be the mount point of another disk, so both it and its parent are probed.
+        // The database's directory may be the mount point of another disk, so create a probe file both in its parent
+        // and in the directory itself.
         works(self.path.with_extension("probe"))
             && (matches!(self.path.try_exists(), Ok(false)) || works(self.path.join("probe")))
     }

@@ -62,8 +62,8 @@ impl KeyFilter {
     /// Calls `snapshot`, and returns its result with a Bloom filter that contains all keys of that snapshot, if one is
     /// available.
     pub(crate) fn with_snapshot<S>(&self, snapshot: impl FnOnce() -> S) -> (S, Option<Arc<BloomFilter>>) {
-        // Hold the lock while taking the snapshot. An older filter could lack keys written before the snapshot, and a
-        // newer one could lack keys removed after it.
+        // Hold the filter's lock while taking the snapshot, so that the two match. An older filter could lack keys
+        // written before the snapshot, and a newer one could lack keys removed after it.
         let complete = self.complete.read();
         (snapshot(), complete.clone())
     }
@@ -102,7 +102,8 @@ impl KeyFilter {
                     *self.complete.write() = Some(Arc::clone(bloom));
                     *stage = KeyFilterState::Complete;
                 }
-                // Drop the filter and try again later. Reads then go to RocksDB, and report any damage themselves.
+                // Scanning the table's keys failed, so drop the filter and build it again later. Until then reads go to
+                // RocksDB, and report any damage themselves.
                 ScanOutcome::Failed => *stage = wait(bloom.bytes()),
                 // The new filter is nearly full and would soon have to be rebuilt, so restart the scan with a larger
                 // one.
@@ -120,8 +121,8 @@ impl KeyFilter {
     }
 }
 
-/// The first scan begins once one key has been written per this many bytes of the minimum filter size. With fewer
-/// writes, a filter isn't worth its memory.
+/// Determines when a table gets its first key filter: once the number of keys written reaches the minimum filter size
+/// in bytes, divided by this value. With fewer writes, a filter isn't worth its memory.
 const BYTES_PER_FIRST_KEY: usize = 1_024;
 
 /// How many existing keys are added to a new filter for each key that is written.

@@ -53,7 +53,8 @@ impl Options {
     pub(crate) fn rocksdb(&self) -> Result<rocksdb::Options, rocksdb::Error> {
         let mut rocksdb = rocksdb::Options::default();
         if self.background_errors == BackgroundErrorPolicy::Final {
-            // The Rust API has no setter for this option.
+            // Stop RocksDB from resuming by itself after a background error. The Rust API has no setter for this
+            // option, so it is parsed from a string.
             rocksdb = rocksdb.get_options_from_string("max_bgerror_resume_count=0")?;
         }
         rocksdb.set_paranoid_checks(true);
@@ -118,5 +119,6 @@ const FILE_SECONDS_MAX: u64 = 30 * 24 * 60 * 60;
 const TEXT_LOG_BYTES_MAX: usize = 4 << 20;
 
 /// The target for the maximum size of one compaction; a compaction of level 0 may exceed it. A compaction writes its
-/// output before it removes its input, and on a full disk the only space for that is the block store's reserve.
+/// output before it removes its input, and on a full disk the only space for that is the free space that the block
+/// store keeps in reserve.
 const COMPACTION_BYTES_MAX: u64 = 128 << 20;

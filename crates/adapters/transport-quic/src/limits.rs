@@ -11,7 +11,7 @@ pub struct QuicLimits {
     pub connections: ConnectionLimits,
     /// Maximum bytes of one peer's bulk transfers that have been received but not yet consumed; 16 MiB by default.
     ///
-    /// Later transfers wait for `bulk_timeout` and are then refused.
+    /// At the limit, further transfers wait for up to `bulk_timeout`, and are then refused.
     pub bulk_unread_bytes_max: u32,
     /// How long an incoming bulk transfer waits for space in the receiver's memory budget before it is rejected; 1 s by
     /// default.

@@ -105,8 +105,8 @@ impl Quic {
             // Derive a separate key for each member. With a shared key, an unauthenticated peer could obtain from one
             // member the token that resets another member's connection.
             reset_key: ResetKey::from_bytes(self.derive(&[b"reset", &node.0.to_be_bytes()])),
-            // Every release offers only version 1 in the Hello. `RaftNode` exchanges its own protocol versions once
-            // connected.
+            // The transport's own handshake (the Hello) offers only version 1, in every release. `RaftNode` negotiates
+            // its protocol version separately, once connected.
             wire_versions: 1..=1,
             policy: binding.policy(),
             limits: QuicLimits::default(),

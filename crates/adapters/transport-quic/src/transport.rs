@@ -302,7 +302,8 @@ impl Transport for QuicTransport {
     }
 
     fn bulk_bytes_delivered(&self, peer: NodeId) -> u64 {
-        // Use the bytes sent minus the bytes lost as an estimate: QUIC keeps sending only while earlier data arrives.
+        // Estimate the bytes delivered as the bytes sent minus the bytes lost. That is close enough, because QUIC keeps
+        // sending only while earlier data arrives.
         self.shared.connections.route(peer).map_or(0, |route| {
             let stats = route.bulk.connection.stats();
             stats.udp_tx.bytes.saturating_sub(stats.path.lost_bytes)
@@ -340,8 +341,9 @@ impl Transport for QuicTransport {
             shared.tasks.end();
             shared.pairing.close();
             if timeout(CLOSE_TIME_MAX, endpoint.wait_idle()).await.is_err() {
-                // Register the spare socket with the endpoint's own runtime. The caller's runtime may shut down first,
-                // which would break the socket while the endpoint's task still uses it.
+                // `leave_port` rebinds the endpoint to a spare socket, which must be registered with the endpoint's own
+                // runtime. The caller's runtime may shut down first, which would break the socket while the endpoint's
+                // task still uses it.
                 let _entered = shared.runtime.enter();
                 endpoint::leave_port(&endpoint);
             }
@@ -401,7 +403,8 @@ impl SharedTransportState {
                     let greeting = Arc::clone(&self);
                     self.tasks.spawn(async move { greeting.greet(incoming, permit).await });
                 }
-                // Ignore the result: `retry` fails only for an address that is already validated.
+                // Send a QUIC Retry, which makes the dialler prove its address. Ignore the result: `retry` fails only
+                // for an address that is already validated.
                 HandshakeDecision::Prove => drop(incoming.retry()),
                 HandshakeDecision::Refuse => {
                     self.refusals.note(ConnectionCloseReason::TooMany, remote, &"handshakes");
@@ -413,8 +416,8 @@ impl SharedTransportState {
             tracing::error!(listen = %self.local, "socket_failed");
             self.is_deaf.send_replace(true);
             if self.trust == TrustSource::SharedSecret {
-                // With a shared secret, the application has only a `dyn Transport` and can't call `failed`. Signal the
-                // failure by closing the connections instead.
+                // An application that uses a shared secret has only a `dyn Transport`, and can't call
+                // `QuicTransport::failed`. Signal the socket's failure to it by closing the connections instead.
                 self.connections.close();
                 self.bulks.close();
             }
@@ -445,8 +448,8 @@ impl SharedTransportState {
         };
         if let Err(refusal) = greeted {
             refusal.close(&connection);
-            // Don't report refusals under node id 0. Such an endpoint only reserves a member's address, so dials from
-            // that member's peers are expected.
+            // Don't report the refusal if our own node id is 0. Such an endpoint only reserves a member's address, so
+            // dials from that member's peers are expected.
             if self.identity.peer.node != NodeId(0) {
                 self.refusals.note(refusal, remote, &handshake::subject(&connection).ok());
             }
@@ -496,9 +499,9 @@ impl SharedTransportState {
         {
             let policy = &self.identity.policy;
             let Err(reason) = policy.admit_beside(newcomer, running) else { return Ok(()) };
-            // Tell the newcomer to exit only if the policy also refuses it on its own, because at most one of the two
-            // processes may be told to exit. Arrival order and addresses prove nothing, since other nodes may see
-            // different ones.
+            // Two processes are running as the same node, and at most one may be told to exit. So tell the newcomer to
+            // exit only if the policy would refuse it even without the other process. Arrival order and addresses can't
+            // decide this, since other nodes may see different ones.
             let is_proved = policy.admit(newcomer).is_err();
             return Err(if is_proved {
                 ConnectionCloseReason::of_identity(reason)
@@ -599,8 +602,8 @@ impl TlsConfigs {
         let client = tls::config::client(credentials, cluster, tls::config::PEER_ALPN)?;
         let mut server = tls::config::server(credentials, cluster)?;
         if trust == TrustSource::SharedSecret {
-            // A transport with a shared secret serves no clients. Without their protocol, they are refused at their
-            // first message, before any signature is computed.
+            // A transport with a shared secret serves no clients, so offer only the peer protocol in ALPN. A client is
+            // then refused at its first TLS message, before any signature is computed.
             server.alpn_protocols.retain(|protocol| protocol == tls::config::PEER_ALPN);
         }
         Ok(Self {

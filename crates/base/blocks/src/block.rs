@@ -190,7 +190,8 @@ mod tests {
         let copy = Bytes::copy_from_slice(b"right");
         let copied = block.with_copy(copy.clone()).unwrap();
         assert!(copied == block && copied.bytes().as_ptr() == copy.as_ptr());
-        // Simulate a checksum collision, and bytes that changed in memory after hashing.
+        // Two blocks that must reject `other`'s bytes as a copy: one whose checksum collides with `other`'s, and one
+        // whose bytes changed in memory after hashing.
         let colliding = Block { checksum: other.checksum, ..block.clone() };
         let changed = Block { bytes: other.bytes.clone(), ..block.clone() };
         for block in [block, colliding, changed] {

@@ -63,7 +63,7 @@ struct FaultState {
     moved: Condvar,
 }
 
-// Each change leaves the state consistent, so it may be used after a panic.
+// Every update leaves the fault injection state consistent, so it may be used after a caught panic.
 impl RefUnwindSafe for FaultState {}
 
 #[derive(Debug, Default)]

@@ -22,7 +22,7 @@ pub struct MemoryDisk {
     contents: Arc<Mutex<DiskContents>>,
 }
 
-// Each change leaves the state consistent, so it may be used after a panic.
+// Every update leaves the simulated disk consistent, so it may be used after a caught panic.
 impl UnwindSafe for MemoryDisk {}
 impl RefUnwindSafe for MemoryDisk {}
 

@@ -22,8 +22,8 @@ use crate::state::{Anchor, InvalidLogChange, LogState};
 ///
 /// # What an implementation must never do
 ///
-/// 1. Redeem a batch's ticket, which reports the batch as durable, before the batch, and all earlier batches, would
-///    survive a power cut.
+/// 1. Report a batch as durable, by redeeming its ticket for a receipt, before the batch, and all earlier batches,
+///    would survive a power cut.
 /// 2. Make part of a batch visible: hard state, truncation and entries of a batch survive a crash together or not at
 ///    all.
 /// 3. Continue after a failed write or sync. The failure is final: a repeated sync can succeed without having written

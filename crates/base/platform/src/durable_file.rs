@@ -52,8 +52,8 @@ fn create_like(path: &Path, unfinished: &Path) -> io::Result<File> {
         let made = file.metadata()?;
         if made.uid() != owner.uid() {
             match fchown(&file, Some(owner.uid()), Some(owner.gid())) {
-                // A new file needn't belong to the directory's owner if `fchown` is denied: a container's volume often
-                // belongs to root.
+                // If no file is being replaced, tolerate a failure to give the new file to the directory's owner: a
+                // container's volume often belongs to root, while this process runs as another user.
                 Err(error) if error.kind() == io::ErrorKind::PermissionDenied && replaced.is_none() => {}
                 given => given?,
             }

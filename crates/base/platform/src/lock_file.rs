@@ -51,8 +51,8 @@ impl LockFile {
 
 impl Drop for LockFile {
     fn drop(&mut self) {
-        // Unlock explicitly: a child process that is just starting holds a copy of the file descriptor, and would keep
-        // the lock.
+        // Unlock explicitly, because closing the file may not release the lock: a child process that is just starting
+        // holds a copy of the file descriptor.
         let _ = self.0.unlock();
     }
 }

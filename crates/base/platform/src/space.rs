@@ -84,8 +84,8 @@ pub fn is_allocated(path: &Path, bytes: u64) -> bool {
     let check = || {
         let mut file = File::open(path)?;
         let metadata = file.metadata()?;
-        // Also accept a file that ends with the random bytes of `write_noise`: ZFS updates a file's block count only
-        // seconds after a write, and some network file systems never do.
+        // The block count normally proves the allocation. But ZFS updates it only seconds after a write, and some
+        // network file systems never do, so also accept a file that ends with the random bytes of `write_noise`.
         io::Result::Ok(metadata.len() >= bytes && (has_blocks(&metadata, bytes) || ends_with_noise(&mut file)?))
     };
     check().unwrap_or(false)

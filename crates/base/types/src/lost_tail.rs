@@ -8,8 +8,8 @@ use crate::position::{LogIndex, Term};
 /// was truncated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct LostLogTail {
-    /// The latest term that the member had seen when the loss was noticed. Any message that the member sent about the
-    /// lost entries had this term or an earlier one.
+    /// The latest term that the member had seen when it noticed that its log had lost entries. Any message that the
+    /// member sent about those entries had this term or an earlier one.
     pub term: Term,
     /// A lower bound for the last index of the log before the loss.
     pub index: LogIndex,

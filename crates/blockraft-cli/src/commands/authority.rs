@@ -130,8 +130,8 @@ async fn meet(member: &MemberAddress, shown: &Credentials, cluster: ClusterId) -
     if connection.node() != member.node {
         return Err(failed(&format!("node {} responds at {}", connection.node(), member.address)));
     }
-    // Connecting doesn't prove that the member accepts the client's certificate, since it checks that last. Wait for
-    // its result.
+    // Wait until the member has accepted the client's certificate. A successful connect doesn't prove that, because the
+    // member checks the certificate only at the end of the handshake.
     let proven = connection.prove().await;
     connection.close().await;
     proven.map_err(|error| failed(&format!("presenting a certificate of the new CA: {}", causes(&error))))

@@ -152,8 +152,8 @@ async fn move_to(client: &Client, arguments: MoveArguments, output: &mut Output)
     let MoveArguments { target, accept_data_loss, pause_first, .. } = arguments;
     let attempt = "moving to the copy";
     let (_, before) = ask(client, attempt, &BucketOperation::Status).await?;
-    // The nodes expect the parent address of the copied prefix. Also accept the prefix's own address, which the user
-    // gave to the copying tool, by stripping its last segment.
+    // A move request must give the parent address of the copied prefix. The user may give the prefix's own address
+    // instead, as for the copying tool, so strip the last segment if it is the prefix's name.
     let name = before.folder.rsplit_once('/').map(|(_, name)| name);
     let above = name.and_then(|name| target.strip_suffix(name)).filter(|above| above.ends_with('/'));
     let target = above.and_then(|above| parse_target(above).ok()).unwrap_or(target);

@@ -121,8 +121,8 @@ fn warn_of_lifted_takedowns(lifted: Option<usize>, advice: &str, output: &Output
 }
 
 async fn warn_of_ineffective_rules(client: &Client, key: &str, rules: &str, output: &Output) {
-    // Fetch the full denylist, which may be large, only for exception rules: the effect of other rules doesn't depend
-    // on it.
+    // Fetch the stored denylist, which may be large, only if the new rules include an exception (`!/ipfs/`). Whether
+    // other rules take effect doesn't depend on the stored list.
     let list = if rules.contains("!/ipfs/") { current_denylist(client, key).await.ok().flatten() } else { None };
     for warning in list.unwrap_or_default().warnings(rules) {
         output.warn(warning);
@@ -192,7 +192,7 @@ async fn unset(client: &Client, key: &str, output: &mut Output) -> Result<CliExi
 async fn get(client: &Client, key: &str, output: &mut Output) -> Result<CliExitCode, CommandError> {
     let value = cluster_settings::get(client, key).await;
     if matches!(value, Err(ClusterSettingError::Foreign(_) | ClusterSettingError::Block { .. })) {
-        // The stored list is unreadable. Print the rules that were appended to it, since the operator needs them to
+        // The stored denylist is unreadable. Print the rules that were appended to it, since the operator needs them to
         // write a replacement.
         for rule in appended_rules(client, key).await.unwrap_or_default().lines() {
             output.remark(format_args!("appended rule: {}", blockraft_input::escape::escaped(rule)));

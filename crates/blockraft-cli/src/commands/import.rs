@@ -115,8 +115,8 @@ async fn take_over(
     let ImportArguments { from, pinset, keys, connection, .. } = arguments;
     let from = &arguments.credentials.add_to(from)?;
     let effect = if arguments.dry_run { MigrationRunMode::DryRun } else { MigrationRunMode::Move };
-    // Report the repository's restrictions and migrate its denylists now, unless it is also in --from, whose migration
-    // does both later.
+    // If the keys come from a Kubo repository, report its restrictions and migrate its denylists now. Skip this if
+    // --from names the same repository, because its migration does both later.
     if let Some(repository) = keys.repository().filter(|path| from.iter().all(|from| Path::new(from) != *path)) {
         not_migrated::of_restrictions(repository, output);
         Box::pin(migration::denylists::migrate(client, effect, repository, output)).await?;

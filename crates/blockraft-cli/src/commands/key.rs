@@ -285,8 +285,8 @@ fn report(
 ) -> Result<CliExitCode, CommandError> {
     print(name, outcome, change, output)?;
     let exit = warn_of_members(change.left.values(), output);
-    // A durable change counts as a success unless a member rejected it, for example because another key has that name
-    // there. Such a member won't catch up by itself.
+    // A durable key change counts as a success even if some members missed it, since they will catch up. The exception
+    // is a member that rejected it, for example because another key has that name there.
     let is_refusal = |error: &SwarmError| matches!(error, SwarmError::Failed { fault: SwarmFailureKind::Invalid, .. });
     Ok(if change.is_durable && !change.left.values().any(is_refusal) { CliExitCode::Done } else { exit })
 }

@@ -147,7 +147,7 @@ async fn add(arguments: AddArguments, output: &mut Output) -> Result<CliExitCode
 }
 
 /// Returns the keys to revoke for client `name`: those in the CA directory `ca`, and those that the cluster has
-/// recorded. The key that this command uses (`own`) is normally left out if the client has another one.
+/// recorded. The key that this command connects with (`own`) is normally left out if the client has another one.
 fn keys_of_client(
     ca: &Path,
     name: &ClientName,
@@ -168,8 +168,8 @@ fn keys_of_client(
             Vec::new()
         }
     };
-    // With --force, revoke this command's own key if it is the only one in `ca`. Decide that before adding the keys
-    // that other members recorded, so that they can't prevent it.
+    // With --force, revoke the key that this command connects with if it is the client's only key in the CA directory.
+    // Decide that before adding the keys that the cluster has recorded, which must not affect the decision.
     let revokes_own = force && keys == [own];
     let others: Vec<_> = recorded.into_iter().filter(|key| !keys.contains(key)).collect();
     keys.extend(others);

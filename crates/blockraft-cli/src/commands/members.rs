@@ -257,7 +257,8 @@ async fn list(connection: &ConnectionArguments, output: &mut Output) -> Result<C
             let lag = lags.iter().find(|lag| lag.node == member.node).and_then(|lag| lag.payload_lag_bytes);
             let lacks = lag.map_or_else(String::new, |bytes| format!("  lacks {}", size::human(bytes)));
             let responds = nodes.iter().any(|(asked, status)| asked.node == member.node && status.is_ok());
-            // A member that is down shows no lag until the next write, so it is marked as unreachable instead.
+            // Show "unreachable" instead of the lag for a member that doesn't respond. Until the next write it has no
+            // lag, and would look healthy.
             let state = if responds { lacks.as_str() } else { "  unreachable" };
             let name = names.of(member.node);
             let named = name.map_or_else(String::new, |name| format!("  named {name}"));
@@ -290,8 +291,9 @@ async fn save(connection: &ConnectionArguments, output: &mut Output) -> Result<C
 
 /// Returns the best known address of each member.
 ///
-/// Nodes report only IP addresses. A host name in the client credentials directory is kept unless it definitely points
-/// elsewhere: on the member's own machine, the name often resolves to loopback.
+/// Nodes report only IP addresses, so a host name from the client credentials directory is preferred, unless it
+/// resolves to a different address. Loopback doesn't count as different, because the name often resolves to it on the
+/// member's own machine.
 fn addresses(client: &Client, status: &NodeStatus) -> Vec<MemberAddress> {
     let known = client.members();
     let members = status.groups.iter().flat_map(|group| &group.members);
@@ -439,8 +441,8 @@ async fn change_members(
     output: &mut Output,
 ) -> Result<CliExitCode, CommandError> {
     let client = connection.connect().await?;
-    // Copy IPNS keys to promoted members and warn about lost keys before the change, which may remove the only member
-    // that has them.
+    // Copy the IPNS keys to members that are being promoted, and warn about keys that only a member being removed has.
+    // Do both before the change, while that member is still in the cluster.
     if let MembershipChange::Reconfigure { promote, remove } = &change {
         for member in promote {
             client.copy_keys_to(*member).await.iter().for_each(|warning| output.warn(escaped(warning)));
@@ -452,8 +454,8 @@ async fn change_members(
     let asking = Box::pin(ask(&client, connection, change.clone(), data_loss));
     let promotes = matches!(&change, MembershipChange::Reconfigure { promote, .. } if !promote.is_empty());
     let outcome = if promotes { copying::report_during(asking, connection, output).await } else { asking.await };
-    // Look for the cause of the delay after an unknown outcome too: with a short timeout, the client gives up before
-    // the leader responds with `NotYet`.
+    // If the membership change hasn't finished, warn of problems that may delay it. Do so after an unknown outcome too:
+    // with a short timeout, the client gives up before the leader responds with `NotYet`.
     if matches!(outcome, Ok(ChangeMembersOutcome::NotYet { .. }) | Err(CommandError { exit: CliExitCode::Unknown, .. }))
     {
         warn_of_problems(&client, &change, output).await;
@@ -473,7 +475,8 @@ async fn warn_of_problems(client: &Client, change: &MembershipChange, output: &O
     let nodes = client.status_all().await;
     let seen = reports(client, &nodes).await;
     seen.members.iter().flat_map(|member| member_problems(&seen, member.node)).for_each(|problem| output.warn(problem));
-    // `ChangeMembersOutcome` can't report that a member isn't ready for the bucket, so that is checked here.
+    // A promotion also waits until the member has used the cluster's bucket. `ChangeMembersOutcome` can't report that
+    // cause, so check the bucket's status here.
     let buckets = buckets(client, &nodes).await;
     if let Some(bucket) = newest_bucket(&nodes, &buckets).filter(|bucket| bucket.phase == BucketPhase::Attached)
         && let MembershipChange::Reconfigure { promote, .. } = change

@@ -177,7 +177,8 @@ async fn go_on(
         let is_alone = membership.members().map(|(node, _)| node).eq([remnant.node]);
         if is_alone && remnant.lost_tail.is_none() && lost.iter().all(is_gone) {
             // The node is already recovered, but run the recovery again: the earlier run may have been interrupted
-            // before its last steps, such as lifting the fence.
+            // before its last steps, such as lifting the fence (the record that another node has reported this one as
+            // removed).
             let removed: BTreeSet<_> =
                 (1..membership.next_id().0).map(NodeId).filter(|it| membership.is_removed(*it)).collect();
             if !removed.is_empty() {
@@ -232,8 +233,8 @@ async fn go_on(
     output.remark(format_args!(
         "lost: all committed writes that had not reached node {node}: its log ends at entry {last}"
     ));
-    // Warn if the recovery paused pin expiry. That is the only reason for the log to have an entry after the recovery's
-    // own.
+    // Warn if the recovery paused pin expiry. Detect that from the log: only the command that pauses expiry can follow
+    // the recovery's own entry.
     if survey(path).is_ok_and(|after| position < after.remnant.last) {
         output.warn(expiry::PAUSED);
     }
@@ -251,7 +252,8 @@ async fn go_on(
 }
 
 fn print_next_steps(path: &Path, output: &mut Output) {
-    // Ignore a failure to read the bucket's prefix: an unreadable catalog has already been reported.
+    // If the node has a bucket, warn that it will write there. Ignore a failure to read the bucket prefix from the
+    // catalog: an unreadable catalog has already been reported.
     if let Ok(Some(prefix)) = bucket_prefix(path) {
         output.warn(format_args!(
             "once started, this node writes to {prefix}. If this is a rehearsal on a copy, first repeat this \

@@ -368,7 +368,8 @@ async fn warn_of_published(client: &Client, deleted: &[&String], output: &Output
     if deleted.is_empty() {
         return;
     }
-    // First check whether any IPNS name is published at all, to avoid searching for a member with a swarm needlessly.
+    // Listing the published keys requires finding a member with a swarm, so first check in the catalog whether any IPNS
+    // name is published at all.
     if let Ok(bindings) = client.references(BINDINGS, None, 1, Consistency::Local).await
         && !bindings.references.is_empty()
         && let Ok(keys) = client.published_keys().await

@@ -190,8 +190,8 @@ fn node_on_volume(data_dir: &Path) -> Option<String> {
     })
 }
 
-/// Adapts advice on replacing a member: a member that starts with a secret (`has_plan`) is replaced with
-/// `members admit`, not with `members replace`.
+/// Adapts advice on replacing a member to how the member was set up. One that bootstraps from a shared cluster secret
+/// (`has_plan`) is replaced with `members admit`, not with `members replace`.
 fn fitted(advice: &str, has_plan: bool) -> String {
     let admit = "empty the volume except for your settings files, start the member and run `blockraft members admit`";
     if has_plan { advice.replace("use `blockraft members replace`", admit) } else { advice.to_owned() }
@@ -210,7 +210,8 @@ async fn serve_through_rebuilds(mut start: StartOptions, output: &mut Output) ->
                 // Flush the queued startup log lines, so that they appear before the announcement that the node is
                 // ready.
                 streams::drain_briefly();
-                // The parent process may ignore the output: a closed pipe must not stop the node.
+                // Ignore a failure to print that the node is ready: the parent process may have closed the pipe, and
+                // that must not stop the node.
                 drop(announce(server, output));
             }
         };

@@ -61,8 +61,8 @@ async fn add(client: &Client, host: &str, reference: &str, output: &mut Output) 
         let advice = "create it with `blockraft add --ref NAME DIR`";
         output.warn(format_args!("the reference {} doesn't exist yet: {advice}", escaped(reference)));
     }
-    // The host may conflict with `http_subdomain_hosts`. The client can't see that setting of the members, so it only
-    // warns.
+    // A host that looks like a subdomain gateway address may conflict with the members' `http_subdomain_hosts`. The
+    // client can't see that setting, so it only warns.
     let name = host.to_ascii_lowercase();
     if let Some((_, domain)) = name.split_once(".ipfs.").or_else(|| name.split_once(".ipns.")) {
         output.warn(format_args!("members with {domain} in http_subdomain_hosts can't serve {host} as a site"));

@@ -272,8 +272,8 @@ fn lacking(group: &GroupStatus, node: NodeId, names: &NodeNames) -> String {
     format!("{label} (lacks {entries} entries, {bytes} at most)")
 }
 
-/// The voters that are far behind the leader, listed only if too few other voters are up to date. `None` if the node's
-/// status doesn't include this information.
+/// The voters that are far behind the leader. Empty unless so few voters are up to date that the failure of one would
+/// stall writes. `None` if the node's status doesn't include this information.
 fn far(group: &GroupStatus) -> Option<Vec<u64>> {
     group.reserve.as_ref().map(|reserve| match reserve {
         QuorumSafetyMargin::Short { far } => far.iter().map(|node| node.0).collect(),

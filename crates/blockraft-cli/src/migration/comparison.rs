@@ -159,8 +159,8 @@ pub(crate) struct TenantOwnedPins {
 impl TenantOwnedPins {
     pub(crate) async fn of(client: &Client) -> Result<Self, CommandError> {
         let mut found = Self { hasher: RandomState::new(), pins: BTreeMap::new() };
-        // Fast path: if there are no owners, skip listing the pins. Errors are ignored here, since the listing reports
-        // them.
+        // Fast path: if there are no owners, no pin belongs to a tenant, so skip listing the pins. Ignore errors of
+        // this check, since the pin listing below reports them.
         if client.owners(None).await.is_ok_and(|owners| owners.is_empty()) {
             return Ok(found);
         }

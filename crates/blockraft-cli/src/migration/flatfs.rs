@@ -132,7 +132,8 @@ async fn pin_all(
 fn find(path: &Path) -> Result<PathBuf, CommandError> {
     let told = escaped(path.display()).to_string();
     let dirs = [path.to_owned(), path.join("blocks")];
-    // A file that can't be examined counts as present, so that reading it reports the cause.
+    // A flatfs directory is recognised by its `SHARDING` file. If that file can't be examined, assume that it exists,
+    // so that reading it later reports the cause.
     let has_sharding = |dir: &PathBuf| match fs::metadata(dir.join(SHARDING)) {
         Ok(found) => found.is_file(),
         Err(error) => !matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory),

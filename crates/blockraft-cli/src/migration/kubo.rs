@@ -166,13 +166,13 @@ impl KuboMigration<'_> {
         let mut changes = self.dag_copier.sources.changes();
         for extent in [PinExtent::Direct, PinExtent::Recursive] {
             let pins = pins.read()?.filter(|pin| !pin.as_ref().is_ok_and(|pin| pin.extent() != extent));
-            // Don't postpone pins in a dry run: it stores nothing, so a second attempt at a pin would count its blocks
-            // twice.
+            // Pins that need an unresponsive Kubo are postponed, except in a dry run: that stores nothing, so a second
+            // attempt at a pin would count its blocks twice.
             let postponed = (self.copier.effect != MigrationRunMode::DryRun).then_some(&mut postponed);
             self.round(pins, postponed, counts, output).await?;
         }
-        // Retry the postponed pins whenever a Kubo responds again, so that its pins don't queue behind those of a Kubo
-        // that stays unresponsive.
+        // Retry the postponed pins whenever an unresponsive Kubo responds again, so that the pins that it can complete
+        // don't wait behind those that need a Kubo that is still unresponsive.
         for _ in 0..REPETITIONS_MAX {
             if postponed.read()?.next().is_none() || timeout(RETURN_TIME_MAX, changes.changed()).await.is_err() {
                 break;
@@ -351,8 +351,8 @@ impl KuboMigration<'_> {
         }
         let mut merged =
             merge(self.copier, &DryRunBlockAccess { client, sources: &self.dag_copier.sources }, root).await?;
-        // Report the failure without a path: only a real run, which adds pins, can find the paths that the missing
-        // blocks belong to.
+        // If some MFS blocks couldn't be fetched, report that without a path. A dry run can't tell which paths the
+        // missing blocks belong to, because that requires adding pins.
         if let Some(MigrationOutcome::Failed(reason)) = fetched {
             merged.failed.push(("a part".to_owned(), CommandError::new(CliExitCode::Failed, reason)));
         }

@@ -203,7 +203,8 @@ pub(super) const fn is_barring(error: &DagError) -> bool {
 }
 
 /// Pins `root`, and moves the MFS reference from `expected` to it. Returns whether the reference was moved. If it
-/// wasn't, the pin needs no cleanup: the leader removes it, or already removed it before the move.
+/// wasn't, the new pin needs no cleanup: the leader removes unused MFS pins, and may even have made the move fail by
+/// removing this one.
 pub(crate) async fn publish(client: &Client, expected: Option<Cid>, root: Cid) -> Result<bool, DagError> {
     client.pin_set().add(&root, &PinOptions::default().named(MFS_PIN).exact_cid()).await?;
     let change = ReferenceChange { name: MFS_REFERENCE.to_owned(), expected, target: Some(root) };

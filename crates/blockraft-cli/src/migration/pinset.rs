@@ -66,8 +66,8 @@ fn list(source: impl Read, attempt: &str) -> Result<PinList, CommandError> {
             dropped.pop_last();
         }
         first_flaw = first_flaw.or_else(|| Some(format!("line {line}: {}", escaped(pin.flaw.as_ref()?))));
-        // Spread whole-second timestamps over that second's milliseconds. A page of `/pins` must include all pins of
-        // its oldest millisecond, so too many pins must not share one.
+        // Spread whole-second timestamps over that second's milliseconds. The `/pins` API pages by creation time and
+        // can't split one millisecond across pages, so only a limited number of pins may share one.
         pin.created = pin.created.map(|time| if time % 1_000 == 0 { time + count % 1_000 } else { time });
         count += 1;
         has_pin |= !pin.cid.is_empty();
@@ -176,7 +176,8 @@ fn fill(pin: &mut ForeignPin, text: &[u8]) -> Result<Vec<String>, String> {
     pin.created = milliseconds("timestamp", exported.timestamp)?;
     pin.expires = milliseconds("expire_at", exported.expire_at)?;
     if exported.mode.is_some() {
-        // Don't report `max_depth` as dropped: IPFS Cluster derives the mode from it, so no information is lost.
+        // Leave `max_depth` out of the fields that are reported as not migrated: IPFS Cluster derives the pin's mode
+        // from it, and the mode is migrated.
         exported.others.remove("max_depth");
     }
     let filled = exported.others.into_iter().filter(|(_, value)| !is_empty(value)).map(|(field, _)| field);

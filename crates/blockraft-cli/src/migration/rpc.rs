@@ -79,7 +79,7 @@ pub(crate) enum RpcError {
 impl KuboRpc {
     /// Validates an RPC address as the user typed it, and creates a client for it.
     pub(crate) fn new(text: &str) -> Result<Self, CommandError> {
-        // Errors don't quote the text, because it may contain a password.
+        // Error messages never quote the address that the user typed, because it may contain a password.
         let usage = |message: &str| CommandError::usage(format!("--from: {message}"));
         // Reject an `@` outside the URL's authority: the parser would cut a password at `#`, and mistake the user name
         // for the host.
@@ -102,8 +102,8 @@ impl KuboRpc {
         let (credentials, host) = authority.as_str().rsplit_once('@').unwrap_or(("", authority.as_str()));
         let authorization =
             (!credentials.is_empty()).then(|| authorization(credentials).ok_or_else(malformed)).transpose()?;
-        // Validate the host again without the credentials: a bracket that opens in the credentials may close in the
-        // host, which is then invalid on its own.
+        // Validate the URL again without the credentials. An IPv6 bracket that opens in the credentials and closes in
+        // the host passes the first parse, but leaves a host that is invalid on its own.
         let address = Some(format!("http://{host}")).filter(|address| address.parse::<Uri>().is_ok());
         Ok(Self { client, address: address.ok_or_else(malformed)?, authorization, heard: Arc::default() })
     }

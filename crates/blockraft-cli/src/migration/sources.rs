@@ -156,7 +156,7 @@ impl KuboSource {
         }
         if self.state() == KuboSourceState::Responding {
             *self.state.lock() = KuboSourceState::Silent;
-            // Keep one request running, to detect when the source responds again.
+            // Repeat the block request in the background, to detect when this Kubo responds again.
             let source = Arc::clone(self);
             let cid = cid.clone();
             tokio::spawn(async move { drop(source.ask(&cid).await) });

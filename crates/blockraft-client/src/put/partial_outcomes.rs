@@ -60,8 +60,8 @@ impl<'a> PartialPutOutcomes<'a> {
                 }
                 Some(Err(PutError::Unavailable(self.pool.too_late(&mut attempts))))
             }
-            // The protocol reports an already used request id as `SessionExpired` too. The put may therefore have been
-            // applied, so ask for its outcome again.
+            // The no-op was refused with `SessionExpired`, which the protocol also uses for a request id that is
+            // already used. The put may therefore have been applied under that id, so ask for its outcome again.
             Err(ClusterRequestError::Refused { reason: GiveUpReason::SessionExpired, .. }) => {
                 self.outcome(&put, &mut RetryState::new(STEP_TIME)).await.map(Ok)
             }
@@ -80,6 +80,6 @@ impl<'a> PartialPutOutcomes<'a> {
 /// The maximum time spent determining a put's outcome after its last attempt.
 pub(super) const OUTCOME_QUERY_TIME: Duration = Duration::from_secs(30);
 
-/// The timeout, including retries, for each request sent to determine an outcome. After a refusal for lack of space,
-/// the last response may come later.
+/// The timeout, including retries, for each request sent to determine a put's outcome. If a member has refused for lack
+/// of disk space, the last attempt may wait longer for its response.
 const STEP_TIME: Duration = Duration::from_secs(3);

@@ -28,8 +28,9 @@ pub(super) fn check(lists: &BTreeMap<String, String>) -> Result<(), anyhow::Erro
     Ok(())
 }
 
-/// Replaces the restored catalog's denylists with `lists`. They are written into the catalog itself, because the node
-/// may have no local block store yet. The next change of a list deletes what remains of the backup's version.
+/// Replaces the restored catalog's denylists with `lists`. The lists are stored inline in the catalog, not as blocks,
+/// because the node may have no local block store yet. Leftover parts of the backup's version of a list are deleted
+/// when that list next changes.
 pub(super) fn replace(catalog: &mut RestoredCatalog, lists: &BTreeMap<String, String>) -> Result<(), anyhow::Error> {
     for (key, list) in lists {
         apply(catalog, [RequestCommand::RaiseVersion(ClusterVersion::NEWEST)])?;

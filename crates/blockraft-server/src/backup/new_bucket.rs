@@ -31,8 +31,8 @@ pub struct BucketTakeover {
     /// The name of the prefix in [the bucket](crate::backup::RestoreOptions::bucket). The checkpoint must come from
     /// that prefix.
     pub folder: String,
-    /// How long to wait for a response from the original cluster, in case it is still running; 45 seconds by default.
-    /// Its members check the prefix for a takeover twice a minute.
+    /// How long the takeover waits for a response from the original cluster, in case it is still running; 45 seconds by
+    /// default. Its members check the prefix for a takeover twice a minute.
     pub wait: Duration,
 }
 

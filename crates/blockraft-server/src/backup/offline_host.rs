@@ -65,7 +65,7 @@ impl TieringHost for OfflineTieringHost {
     }
 
     async fn run_offloaded(&self, work: Box<dyn FnOnce() + Send>) {
-        // The result can be ignored: the caller notices if the work didn't finish.
+        // Ignore the join error: the caller notices by itself if `work` didn't finish.
         drop(spawn_blocking(work).await);
     }
 

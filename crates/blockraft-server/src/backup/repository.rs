@@ -44,7 +44,7 @@
 //!
 //! # Limits
 //!
-//! Block lists are sorted in temporary files, so memory use grows by less than a byte per block. Sorting blocks the
+//! Lists of blocks are sorted in temporary files, so memory use grows by less than a byte per block. Sorting blocks the
 //! calling thread, so don't run backups on a node's runtime.
 //!
 //! In S3, a key with control characters, `//` or `..` under one of the backup's own prefixes makes a listing fail.

@@ -257,7 +257,8 @@ fn mark(directory: &Path) -> Result<(), DataDirError> {
 fn own_file(directory: &Path) -> io::Result<Option<PathBuf>> {
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
-        // Some file systems ignore case, and there `mark` would remove a user's `Client` directory.
+        // Compare names in lower case. On a file system that ignores case, `mark` would otherwise remove a user's
+        // `Client` directory when it removes the node's `client`.
         let name = entry.file_name().to_string_lossy().to_ascii_lowercase();
         let is_numbered = name.strip_prefix("node-").is_some_and(|id| id.parse::<u64>().is_ok());
         if is_numbered || OWN_NAMES.contains(&name.as_str()) {

@@ -127,8 +127,9 @@ impl<'a> RootRestore<'a> {
             return Err(BackupError::Empty.into());
         }
         let found = newest_pins(repository, &backups, (&root, &owner_filter), &mut skipped).await?;
-        // Restore a pin that keeps a version of a reference as a plain recursive pin. Such a pin is created only when
-        // its reference changes, and a failed change would remove a pin of that name.
+        // Separate the pins that keep a version of a reference; they are restored as one plain recursive pin. A pin
+        // with a version's name is created only when its reference changes, and a failed change would remove the
+        // restored one.
         let (versions, pins): (Vec<_>, Vec<_>) = found.iter().partition(|pin| pin.name.kept_reference().is_some());
         let pins = pins.into_iter().map(|pin| request_of(pin, &root)).collect();
         let owner = if let OwnerFilter::Chosen(owner) = owner_filter { owner } else { None };
@@ -250,8 +251,8 @@ impl<'a> RootRestore<'a> {
             if pin.owner.is_none() && pin.expires.is_none() {
                 first.get_or_insert(RootRestoreError::Pin(error));
             } else {
-                // Protect the blocks with a plain pin instead. Leave out the name, because it might make the content
-                // public.
+                // The cluster refused the pin with its owner or expiry, so protect the blocks with a plain pin instead.
+                // Leave out the name, because a `public/` name would make the content public.
                 let mut plain = RestoredPin::nameless(pin.root, pin.options.extent, None);
                 let outcome = plain.set(client).await?;
                 report(&plain, outcome);
@@ -392,7 +393,8 @@ fn request_of(pin: &DumpedPin, asked: &Cid) -> RestoredPin {
     let options = meta.fold(options, |options, (key, value)| options.with_meta(key.as_str(), value.as_str()));
     let restored =
         RestoredPin { options, saved_expiry: pin.expires, ..RestoredPin::nameless(root, extent, pin.owner.clone()) };
-    // Planning has no client, so it uses the local clock. `run` checks the expiry again, with the cluster's time.
+    // Evaluate the pin's expiry by the local clock, because planning has no client to ask for the cluster's time. `run`
+    // checks the expiry again with the cluster's time.
     restored.evaluated_at(ClusterTime::of_clock(UNIX_EPOCH.elapsed().unwrap_or_default()))
 }
 

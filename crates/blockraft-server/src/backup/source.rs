@@ -91,14 +91,14 @@ impl ClusterBackupSource {
     async fn ensure_bootstrap_id(&self) -> Result<(), DagError> {
         if self.client.reference(BOOTSTRAP_ID_REFERENCE, Consistency::Linearizable).await?.is_none() {
             let last = self.client.reference(LAST_BACKUP, Consistency::Linearizable).await?;
-            // Without an earlier backup, whose time serves as the id, draw a random id. It is larger than any
-            // timestamp, and small enough for every JSON parser to read exactly.
+            // The bootstrap id is the time of the last backup or, if there is none, a random number. That number is
+            // larger than any timestamp, and small enough for every JSON parser to read exactly.
             let drawn =
                 ReferenceTarget::of_record(&rand::random_range(1_u64 << 52..1 << 53)).ok().map(|target| target.0);
             let target = last.map(|reference| reference.current.target).or(drawn);
             let change = ReferenceChange { name: BOOTSTRAP_ID_REFERENCE.into(), expected: None, target };
-            // Ignore errors: another backup may set the id first, and a cluster that accepts no writes must still be
-            // backed up.
+            // Ignore a failure to store the bootstrap id: another backup may set it first, and a cluster that accepts
+            // no writes must still be backed up.
             let _seen_in_the_dump = self.client.change_reference(change).await;
         }
         Ok(())

@@ -49,7 +49,8 @@ impl UnfinishedRestore {
             let name = BucketPrefix::name(cluster, id);
             let prefix = BucketPrefix::new(Arc::clone(store), name.clone(), None);
             if address_of(&name) == last && prefix.read(FLAG, 0..1).await?.is_some() {
-                // Ignore read errors: a pack that is missing from the journal is simply uploaded again.
+                // The journal lists the packs that earlier attempts uploaded. Ignore read errors: a pack that is
+                // missing from it is simply uploaded again.
                 let lines = fs::read(&journal).unwrap_or_default();
                 let packs = String::from_utf8_lossy(&lines).lines().map(str::to_owned).collect();
                 return Ok(Self { id, prefix, packs, name, journal });

@@ -111,8 +111,8 @@ async fn change_members(
             let address = address.as_ref().ok_or(AdmitMemberError::NotEmpty)?;
             let remove: BTreeSet<NodeId> = running.at(address).map(|member| member.node).collect();
             if !remove.is_empty() {
-                // Check again before removing the old member: its volume may have been remounted at this address
-                // meanwhile.
+                // Check again that the empty member is still the one at this address, before removing the old member:
+                // the old member's volume may have been remounted there meanwhile.
                 check_holder(config, address, incarnation).await?;
             }
             replaced.extend(&remove);

@@ -107,7 +107,8 @@ pub(crate) async fn ask(
     credentials: &Credentials,
     cluster: ClusterId,
 ) -> Result<BootstrapInquiryResponse, anyhow::Error> {
-    // Apply no timeout here: connecting has its own, which allow for a slow DNS lookup and for several addresses.
+    // Don't wrap the connect in a timeout: it has its own timeouts, which allow for a slow DNS lookup and for several
+    // addresses.
     let connection = ClientConnection::connect(address, credentials, cluster).await.map_err(|error| match error {
         ConnectError::Handshake { .. } => {
             anyhow!(error).context("the handshake failed; compare the members' secrets and clocks")
@@ -134,7 +135,8 @@ pub(crate) fn responder(
     let path = directory.path().to_owned();
     let file = directory.identity.clone();
     let memberships = node.memberships();
-    // A read error can be ignored: this member wouldn't have started if its `plan.toml` were unreadable.
+    // Read the member list from the volume's `plan.toml`. An error can be ignored: this member wouldn't have started if
+    // the file were unreadable.
     let listed = MemberVolume::listed_around(&path).unwrap_or_default();
     move |head| {
         if head != INQUIRY_HEAD {

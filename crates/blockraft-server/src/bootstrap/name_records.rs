@@ -48,7 +48,8 @@ pub(crate) async fn keep(node: Node, data_dir: PathBuf, shown: watch::Sender<BTr
             let mut names = listed.clone();
             names.complete(&decode(&listing), |id| membership.incarnation(id).is_some());
             shown.send_replace(names.unique().iter().map(|(id, name)| (id, name.to_owned())).collect());
-            // Limit the write's time: it waits for a quorum, and must not block updates of `shown`.
+            // Record the names in the catalog, with a timeout: the write waits for a quorum, and must not block the
+            // updates of the `shown` channel.
             if let Ok(Err(error)) = timeout(WRITE_TIMEOUT, record(&node, &membership, &listed, &listing)).await {
                 debug!(%error, "member_names_not_recorded");
             }

@@ -56,11 +56,11 @@ fn host_record(plan: &ClusterPlan) -> Option<PathBuf> {
     Some(plan.host_state.as_ref()?.join(format!("member-of-{}", plan.secret.cluster())))
 }
 
-/// Waits to see whether a member of an existing cluster dials `endpoint`, which must have a real node id and support no
-/// wire version.
+/// Waits to see whether a member of an existing cluster dials `endpoint`, as members keep doing for a peer that they
+/// have lost.
 ///
-/// Members keep dialling a peer that they have lost. The node id can't be 0, because dialling members then hang up
-/// without a trace.
+/// `endpoint` must support no wire version, so that it refuses every dial and counts the refusal. Its node id must not
+/// be 0, because dialling members then hang up before a refusal is counted.
 pub(crate) async fn is_dialled(endpoint: &QuicTransport) -> bool {
     let deadline = Instant::now() + QuicLimits::default().dial_pause_max + UNANSWERED_DIAL_TAIL;
     // Both refusals prove that the dialler has a certificate of this cluster. `NoCommonVersion` results from a dial for

@@ -192,8 +192,8 @@ impl MemberVolume {
             ensure!(is_ours, "{} belongs to another cluster: remove the directory, and restart", path.display());
             return self.save_members(addresses);
         }
-        // Write under a temporary name first. Leftovers there are deleted, so it is a name that no operator would
-        // choose.
+        // Write the credentials under a temporary name, and then rename them. An existing directory with that name is
+        // deleted, so use a name that no operator would choose.
         let unfinished = path.with_extension("blockraft-part");
         if is_present(&unfinished)? {
             fs::remove_dir_all(&unfinished).with_context(|| format!("removing {}", unfinished.display()))?;
@@ -291,8 +291,8 @@ fn check(directory: &Path, file: &NodeFile, plan: &ClusterPlan, last: Option<&Pl
         "{path} belongs to cluster {found}, and the secret to cluster {wanted}: use the cluster's own secret, which \
          `blockraft secret --ca DIR` prints from a directory with ca.key, such as a restored volume"
     );
-    // Also accept the parent directory of a restored or single node as a volume, but no other directory, because the CA
-    // key is written there.
+    // The CA key is written to the volume, the parent of the data directory, so don't accept just any parent: only that
+    // of the standard layout, or that of a restored or single node of this cluster.
     let is_own = |volume_dir: &Path| {
         last.is_some()
             || BootstrapRecord::read(volume_dir).is_ok_and(|bootstrap_record| bootstrap_record.cluster == found)

@@ -37,8 +37,8 @@ pub(crate) fn settings(
     let first = of(first);
     let path = path.to_owned();
     first.renewing_keys(move || {
-        // Reread only regular files, because a pipe can be read only once. A file that is briefly empty must not cause
-        // a fallback to the environment's keys.
+        // Reread only regular files, because a pipe can be read only once. Also ignore a file without an access key: it
+        // may be empty only briefly, and must not cause a fallback to the environment's keys.
         let file = path.is_file().then(|| KeyFile::read(&path))?.ok()?;
         file.0.contains_key("AWS_ACCESS_KEY_ID").then(|| of(file))
     })
@@ -61,8 +61,9 @@ impl KeyFile {
         let mut files: Vec<_> = present.into_iter().chain(location::files(data_dir, KEY_FILE)).collect();
         files.dedup_by_key(|file| file.canonicalize().ok());
         let mut files = files.into_iter();
-        // If no file exists, return the path that error messages should recommend. Without a data directory, that is in
-        // the parent directory, because a restore refuses a target that already has a data directory.
+        // If no credentials file exists, return the path that error messages should recommend for it. If the data
+        // directory doesn't exist yet, recommend its parent, because creating the data directory would make a restore
+        // refuse the target.
         let outer = location::around(data_dir).filter(|_| is_absent(data_dir));
         let used = files.next().or(named).unwrap_or_else(|| outer.as_deref().unwrap_or(data_dir).join(KEY_FILE));
         let warning = files.next().map(|outer| {

@@ -96,8 +96,8 @@ impl ClientRecordReplicator {
         if let Err(error) = &copied {
             self.warn(&format!("{error:#}"));
         }
-        // Don't treat the records as in sync right after a scan, because `publish` then still withholds the `admin`
-        // keys.
+        // Right after a scan of the volume, `publish` still withholds the `admin` keys, so don't treat the records as
+        // fully replicated yet.
         let is_complete = copied.is_ok() && self.scan.as_ref().is_none_or(|scan| scan.at.elapsed() >= INTERVAL);
         let changes = self.publish(&listing).await?;
         self.settled = applied.filter(|_| is_complete && changes == 0);
@@ -116,8 +116,8 @@ impl ClientRecordReplicator {
             if is_unchanged && !is_due {
                 return Ok(None);
             }
-            // Rescan sooner after a change: with coarse timestamps, a second change may leave the modification time
-            // unchanged.
+            // If a directory has just changed, schedule the next scan sooner: with coarse timestamps, a second change
+            // may leave its modification time unchanged.
             let lifetime = if is_unchanged { IDLE_RESCAN_INTERVAL } else { RESCAN_INTERVAL };
             let (records, admin) = CaDirectory::open(&volume)?.key_records()?;
             Ok::<_, anyhow::Error>(Some(VolumeRecordScan { at: Instant::now(), modified, lifetime, records, admin }))

@@ -70,8 +70,8 @@ pub(super) async fn list_text(client: &Client, key: &str, found: &SettingValue) 
     if let Some(list) = read_file(client, key, &value).await? {
         return Ok(list);
     }
-    // The list's blocks are missing. Replacing a list deletes its old blocks, so reread the value to tell a concurrent
-    // change from damage.
+    // The denylist's blocks are missing. That is either damage, or a concurrent change that replaced the list and
+    // deleted its old blocks. Reread the setting to tell which.
     let is_unchanged = read(client, key).await?.record == found.record;
     Err(if is_unchanged {
         ClusterSettingError::Foreign(key.to_owned())
@@ -122,8 +122,8 @@ pub(super) async fn replace_list(
     if key != DENYLIST && found.claim.value.is_none() {
         check_new_name(client, key).await?;
     }
-    // All files in the index can be deleted afterwards: each belongs to a value that this change replaces, or to a
-    // concurrent write that it aborts.
+    // The index lists the denylist's files in the block store. All of them can be deleted after this change: each
+    // belongs to a version that the change replaces, or to a concurrent write that it aborts.
     let (found_index, index) = read_index(client, key).await?;
     let older = DenylistBlockFile::all_in(&index);
     if list.len() <= INLINE_BYTES_MAX {
@@ -142,7 +142,8 @@ pub(super) async fn replace_list(
         Ok(true) => match write(client, key, found, &file.value()).await {
             Ok(()) => (Ok(()), older),
             Err(error @ ClusterSettingError::Overtaken(_)) => (Err(error), vec![file]),
-            // Keep the uploaded file: the write may have succeeded, and the list's value then refers to it.
+            // Don't delete the uploaded denylist file after this error: the write of the setting may have succeeded,
+            // and the setting then refers to the file.
             Err(error) => return Err(error),
         },
         Ok(false) => match write(client, key, found, list).await {

@@ -170,8 +170,8 @@ impl SettingsFollower {
         let dir = self.known.data_dir.clone();
         let begun = Instant::now();
         let key = &load.key;
-        // If a cached copy of the list exists, limit the wait for its blocks, which may be in an unreachable bucket.
-        // The copy has no checksum, so it is only a fallback.
+        // Prefer the denylist's blocks to the copy cached in the data directory, which has no checksum. But if that
+        // copy is available as a fallback, limit the wait for the blocks, which may be in an unreachable bucket.
         let has_unread_copy = self.known.kept.values.contains_key(key)
             && !self.lists.contains_key(key)
             && self.pending.get(key).is_some_and(|pending| pending.problem.is_none());
@@ -220,8 +220,8 @@ impl SettingsFollower {
             // may parse most of the list before it fails.
             pending.due = Instant::now() + took.saturating_mul(4).clamp(RETRY_DELAY_MIN, RETRY_DELAY_MAX);
         }
-        // Unless the latest version was loaded, the list stays pending, and its appended rules stay in force in
-        // addition to the older copy.
+        // A denylist stops being pending only when its latest version has loaded. Until then, that version's appended
+        // rules are enforced in addition to the older version.
         if loaded.is_ok() && is_latest {
             self.pending.remove(key);
             kept.values.remove(&interim_key(key));
@@ -234,14 +234,15 @@ impl SettingsFollower {
         }
         self.apply_settings(kept, loaded.ok().map(|list| (key.clone(), list))).await;
         if !self.lists.contains_key(key) {
-            // No version of the list is in force, because the cached copy is unreadable too. Keep the list pending.
+            // Neither the denylist's blocks nor its copy in the data directory gave a usable list, so no version is in
+            // force. Keep it pending, so that the load is retried.
             self.pending.insert(key.clone(), pending);
         }
     }
 
     async fn look(&mut self) {
-        // Ignore the error: the node is stopping or its disk is failing, which is reported elsewhere. Requests wait
-        // until a later attempt succeeds.
+        // Ignore a failure to read the settings: the node is stopping or its disk is failing, which is reported
+        // elsewhere. Requests that need current settings wait until a later read succeeds.
         let _tried_again = Box::pin(self.try_look()).await;
     }
 
@@ -316,8 +317,9 @@ impl SettingsFollower {
             self.unreadable = problems;
             self.apply_settings(SettingsCache { changed: found.changed.0, values }, None).await;
         } else if core::mem::take(&mut self.is_check_due) {
-            // No request is waiting now, so check that the setting values in the catalog are readable, as a new member
-            // would need them. If one is damaged, the loop's next pass rereads the settings and reports it.
+            // The settings haven't changed, so no request is waiting for them. Use the time to check that their values
+            // in the catalog are still readable, as a new member would need them. If one is damaged, the loop's next
+            // pass rereads the settings and reports it.
             for (key, runs) in core::mem::take(&mut self.runs) {
                 let (pages, unread) = mpsc::channel(1);
                 drop(unread);
@@ -341,8 +343,9 @@ impl SettingsFollower {
             return None;
         }
         let earlier = self.pending.get(key);
-        // Decide whether requests must wait for this load. They must for a list stored inline in the catalog: no
-        // command waits for it to load, and its appended rules can't be applied separately.
+        // Decide whether requests must wait until this denylist is loaded. Among other cases, they must if it is stored
+        // inline in the catalog: the command that changes such a list doesn't wait for the load, and its appended rules
+        // can't be applied separately.
         let holds_requests = !self.is_current
             || !load.value.contains(FILE_RULE)
             || earlier.is_some_and(|it| it.holds_requests)
@@ -358,8 +361,8 @@ impl SettingsFollower {
         let loading = self.pending.keys().map(|key| (key.as_str(), SettingStatus::Loading));
         let failing = unusable.iter().map(|key| (key.as_str(), SettingStatus::Unusable));
         self.watch.report(LogIndex(self.read.unwrap_or_default()), loading.chain(failing));
-        // Require every cached denylist to be loaded, not only the failing ones: at startup, this runs before they have
-        // been read.
+        // Requests may proceed only once every denylist in the settings cache is loaded. Checking only the lists that
+        // failed isn't enough: at startup, this runs before any list has been read.
         let mut needed = self.known.kept.values.keys().chain(unusable.iter()).filter(|key| key.starts_with(DENYLIST));
         if !needed.all(|key| self.lists.contains_key(key)) {
             self.watch.obeyed(LogIndex::ZERO);
@@ -461,8 +464,8 @@ impl SettingsFollower {
         self.lists = lists;
         if let Err(error) = written {
             warn!(error = format!("{error:#}"), "cluster_settings_not_kept");
-            // Forget which denylists were read and copied, so that the next change reads them and tries to write them
-            // again.
+            // Saving the settings cache failed. Forget which denylists were read and saved, so that the next settings
+            // change reads them and tries to save them again.
             self.runs.retain(|key, _| !is_denylist(key));
             self.copied.clear();
         }

@@ -69,8 +69,8 @@ where
             Err(ClusterSettingError::Overtaken(_)) => {}
             result => return result,
         }
-        // Use randomized exponential backoff: each attempt aborts any other in progress, so the writers must spread out
-        // until one runs alone.
+        // A concurrent writer has aborted this change. Retry with randomized exponential backoff: each attempt aborts
+        // any other in progress, so the writers must spread out until one runs alone.
         let pause = started.elapsed().saturating_mul(2 << retry).min(RETRY_PAUSE_MAX);
         sleep(pause.mul_f64(rand::random())).await;
     }
@@ -85,8 +85,8 @@ async fn append_rules(client: &Client, key: &str, rules: &str) -> Result<(), Clu
         list.push('\n');
     }
     list.push_str(rules);
-    // Validate the combined list. The new rules are valid on their own, so if they fail after another rule, they must
-    // contain a header.
+    // Validate the combined list. If it is invalid, test the new rules after a dummy rule to give a better message:
+    // they are valid on their own, so a failure there means that they contain a header, which must come first.
     let with_plain_rule = list.replacen(FILE_RULE, PLAIN_RULE, 1);
     valid(key, &with_plain_rule).map_err(|error| match format!("/ipfs/bafkqaaa\n{rules}").parse::<Denylist>() {
         Ok(_) => error,

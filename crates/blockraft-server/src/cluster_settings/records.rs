@@ -20,6 +20,7 @@ pub(super) const SETTING_REPORTS_PREFIX: &str = ReservedReferenceKind::MemberSet
 /// gateway.
 pub(super) const NO_GATEWAY: &str = ReservedReferenceKind::NoGateway.prefix();
 
-/// A reference prefix, followed by the node id. With this reference, a member of release 0.7.0 reports that it requires
-/// no token on loopback although owners have tokens. This release only deletes it.
+/// The prefix of an obsolete per-member reference, which is followed by the node id. A member of release 0.7.0 sets the
+/// reference to report that it requires no HTTP token on loopback although owners have tokens. This release only
+/// deletes it.
 pub(super) const OPEN_LOOPBACK: &str = ReservedReferenceKind::OpenLoopback.prefix();

@@ -93,8 +93,8 @@ impl SettingsReporter {
         let ListenerProblems { lacks_gateway } = *self.listeners.borrow();
         let has_sites = self.hosts.borrow().sites().next().is_some();
         self.mark(NO_GATEWAY, lacks_gateway && has_sites).await?;
-        // Clear the open-loopback marker, which release 0.7.0 may have left, and which makes that release's `status`
-        // warn.
+        // Delete the reference with which release 0.7.0 reports that a member requires no token on loopback. A leftover
+        // one makes that release's `status` warn.
         self.mark(OPEN_LOOPBACK, false).await
     }
 

@@ -52,8 +52,8 @@ impl IdentityPolicy for PeerIdRecordingPolicy {
 /// membership changes.
 ///
 /// Node ids come from committed configurations, so such a peer belongs to another cluster with the same id. While this
-/// cluster still has its `first` members, the other cluster has the longer history. After a forced recovery, the other
-/// one might instead be abandoned.
+/// cluster still has its `first` members, the other cluster has the longer history. That no longer holds once the
+/// membership has changed: after a forced recovery, the other cluster might be the abandoned one.
 pub(crate) async fn guard(node: Node, first: Membership, mut highest_peer: watch::Receiver<NodeId>) {
     let has_changed = |in_force: &ActiveMembership| differs(&first, &in_force.membership);
     let mut memberships = node.memberships();

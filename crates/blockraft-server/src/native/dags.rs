@@ -21,8 +21,8 @@ use crate::native::served_node::ServedNode;
 pub(crate) async fn perform(served: &ServedNode, client: &ClientName, request: DagRequest) -> DagResponse {
     let DagRequest { position, operation } = request;
     let done = match operation {
-        // Refuse retired operations with `PinRefused`, the only response whose text old clients print. After
-        // `Malformed`, `add` of release 0.1.0 would continue without a pin.
+        // Refuse operations that are no longer supported with `PinRefused`, the only response whose text old clients
+        // print. If the response were `Malformed`, the `add` command of release 0.1.0 would continue without a pin.
         _ if operation.is_retired() => Ok((position, DagResult::PinRefused { reason: UPGRADE_CLIENT.to_owned() })),
         _ if needs_administrator(&operation) && client.as_str() != ADMINISTRATOR => {
             Err(Refusal::GiveUp { reason: GiveUpReason::Forbidden })
@@ -125,7 +125,8 @@ async fn collect(served: &ServedNode, after: Option<Multihash>, limit: u32, purp
 
 fn uncollected(served: &ServedNode, error: &GcPageError) -> DagOperationOutcome {
     match error {
-        // The protocol reports all three reasons for a paused GC as `HeldByImport`.
+        // The protocol has only one result for a paused garbage collection, `HeldByImport`, so use it for all three
+        // causes.
         GcPageError::Held | GcPageError::Pinning | GcPageError::Suspect => {
             Ok((served.node.status().last_applied(), DagResult::HeldByImport))
         }

@@ -40,8 +40,8 @@ pub(crate) async fn perform(
             InspectionResult::bucket_failure(&served.read_failures.of_bucket(block).unwrap_or_default()).encode()
         }
         InspectionRequest::Time => InspectionResult::Time(node.majority_time()).encode(),
-        // Always false: clients of release 0.7.0 ask this only after creating a token, and from then on tokens are
-        // required on loopback.
+        // Report that loopback clients need a token too. That is always correct here: clients of release 0.7.0 ask only
+        // after creating a token, and from the first token on, tokens are required on loopback.
         InspectionRequest::TrustsLoopback => InspectionResult::TrustsLoopback(false).encode(),
         InspectionRequest::Setting(key) => InspectionResult::Setting(Box::pin(node.setting_status(key)).await).encode(),
         _ => refuse(GiveUpReason::Malformed),

@@ -135,8 +135,8 @@ fn members_changed(served: &ServedNode, changed: Result<MemberChangeOutcome, Mem
         Err(MembersError::NotYet { reason: MemberChangeBlocker::NoLeader, .. }) => {
             return Err(elsewhere(served, RetryElsewhereReason::NoLeader));
         }
-        // Use `Forbidden`, which clients of every release can decode. The client finds the actual reason in the
-        // members' status reports.
+        // Report `LastCopy` as `Forbidden`, which clients of every release can decode. The client finds the actual
+        // reason in the members' status reports.
         Err(MembersError::LastCopy { .. }) => return Err(Refusal::GiveUp { reason: GiveUpReason::Forbidden }),
         Err(MembersError::Stopping) => return Err(elsewhere(served, RetryElsewhereReason::Stopping)),
         Err(_) => ChangeMembersOutcome::NotYet { refusal: None },

@@ -138,7 +138,8 @@ impl OutgoingResponse {
         let (head, tail) = match frame {
             Ok(frame) => frame.into_parts(),
             Err(error) => {
-                // Encoding shouldn't fail, because responses are built within the protocol's limits.
+                // Log the error and send an empty response. This shouldn't happen, because responses are built within
+                // the protocol's limits.
                 error!(error = &error as &dyn std::error::Error, "unencodable_answer");
                 (Bytes::new(), Bytes::new())
             }

@@ -91,8 +91,7 @@ async fn request_fetch(
         Err(FetchError::Pin(PinError::Write(error))) if !matches!(error, WriteError::MemberTooOld { .. }) => {
             return Err(unwritten(served, &error));
         }
-        // Report an unknown outcome instead of a refusal, because the pin has already been created when this read
-        // fails.
+        // A read error occurs only after the pin has been created, so report an unknown outcome instead of a refusal.
         Err(FetchError::Pin(PinError::Read(_))) => return Err(Refusal::OutcomeUnknown),
         Err(error) => failed(&SwarmErrorKind::Invalid.from_error(&error)),
     };

@@ -33,9 +33,10 @@ impl StoreContext {
         &self.path
     }
 
-    /// Whether the node has never started. Only then may a missing store be created; later, report an error.
+    /// Whether the node has never started. Only then may your code create a missing store; on later starts, it must
+    /// report a missing store as an error.
     ///
-    /// The store may exist all the same, after a first start that failed.
+    /// Even if this is true, the store may already exist, left by a first start that failed.
     #[must_use]
     pub const fn is_new(&self) -> bool {
         self.is_new

@@ -40,8 +40,8 @@ impl CustomStoresRecord {
         };
         if !record.used {
             record.write(directory)?;
-            // Delete the unused default stores, so that earlier releases and `blockraft recover` also refuse this
-            // directory.
+            // Delete the default stores that the custom ones replace. Earlier releases and `blockraft recover` would
+            // open those empty stores; without them, they refuse this directory.
             for unused in record.custom.iter().map(|name| directory.path().join(name)).filter(|path| !is_absent(path)) {
                 let removed = fs::remove_dir_all(&unused).with_context(|| format!("removing {}", unused.display()));
                 removed.or_kind(ErrorKind::Storage)?;

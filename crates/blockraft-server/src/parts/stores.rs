@@ -173,7 +173,7 @@ fn open_or_rebuild(
     if replacement::replace(directory, files, config, health)? {
         return open();
     }
-    // There is no source to rebuild the catalog from, so open the damaged one and serve its intact part.
+    // Neither the log nor other members can supply a new catalog, so open the damaged one and serve its intact part.
     health.clear()?;
     open().map_err(|error| if health.is_damaged() { error.context(CatalogDamage::NoSource) } else { error })
 }
@@ -235,8 +235,8 @@ fn open_log(
     table: &Arc<dyn Table>,
 ) -> Result<Box<dyn LogStore>, anyhow::Error> {
     recover::put_in_place(directory)?;
-    // `check` runs before RocksDB changes any file of a log that has lost its tail: if the node refuses to start, the
-    // files stay as evidence.
+    // If the log has lost its last entries, `lost_tail::check` decides whether the node may start. It runs before
+    // RocksDB changes any of the log's files, so after a refusal they stay as evidence.
     let may_go_on = |_, left: &LogState| lost_tail::check(config, Arc::clone(table), left);
     let log = RocksLog::open_bounded(directory.log(), RocksLogConfig::default(), files.database, may_go_on);
     Ok(Box::new(log.context("opening the log")?))

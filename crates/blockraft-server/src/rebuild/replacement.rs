@@ -67,7 +67,8 @@ pub fn request_rebuild(path: &Path) -> Result<(), anyhow::Error> {
          `blockraft recover` on a healthy member, or use `blockraft backup restore`"
     );
     let marker = DatabaseHealth::of(&directory.catalog()).marker();
-    // Overwrite a `POSTPONED` marker too, because the next start would clear it, and the request would be lost.
+    // Write the rebuild request if there is no marker file, or if the marker says `POSTPONED`: the next start would
+    // clear such a marker, and the request would be lost.
     if !is_present(&marker)? || fs::read(&marker).context("reading the last rebuild request")? == POSTPONED {
         durable_file::replace(&marker, REQUESTED).context("saving the rebuild request")?;
     }

@@ -28,7 +28,8 @@ pub(crate) async fn follow(node: Node, directory: PathBuf) {
             }
         }
         permit::release(&node).await;
-        // Search again for blocks whose local copy is lost, because at startup the catalog was still nearly empty.
+        // Now that the catalog is rebuilt, search it for blocks whose local copy is lost. The search at startup saw a
+        // nearly empty catalog.
         node.note_lost_copies();
         let _repeated_after_the_next_start = spawn_blocking(move || fs::remove_dir_all(aside)).await;
         info!("catalog_rebuilt");

@@ -37,7 +37,8 @@ impl Settings {
         config.driver.handover_ticks_max = driver.handover_ticks_max.min(handover_ticks);
         config.limits.request_timeout = raft.request_timeout;
         self.apply(config)?;
-        // Restore the Raft core's options, because `apply` has reset those that have no setting to their defaults.
+        // `apply` has reset the Raft core's options that have no setting to their defaults, so restore the
+        // application's values.
         config.driver.replica.core = driver.replica.core;
         Ok(())
     }

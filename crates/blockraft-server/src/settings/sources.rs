@@ -71,8 +71,8 @@ impl SettingOverrides {
             if SettingKeys::names().contains(&key.as_str()) || key == PIN_EXPIRY_PAUSED {
                 self.values.entry(key).or_insert((SettingSource::Variable(variable), text));
             } else if !is_service_link && !CLI_VARIABLES.contains(&key.as_str()) {
-                // The variable for --encryption-key is BLOCKRAFT_BACKUP_KEY_FILE, which a search for similar names
-                // wouldn't suggest.
+                // Suggest the variable that the user probably meant. Encryption is a special case: the variable for
+                // --encryption-key is BLOCKRAFT_BACKUP_KEY_FILE, which a search for similar names wouldn't find.
                 let meant =
                     if key.contains("encrypt") { Some("backup_key_file") } else { nearest(&key, &CLI_VARIABLES) };
                 let advice = advice(meant.map(|key| format!("{PREFIX}{}", key.to_uppercase())));

@@ -61,7 +61,8 @@ impl BitswapExchange {
         address: &Multiaddr,
         is_inbound: bool,
     ) -> PeerRegistration {
-        // The channel holds one stream request for wants and one for responses.
+        // The channel carries requests to open an outbound stream. Two slots suffice: one for the stream of wants, and
+        // one for the stream of responses.
         let (sender, requests) = mpsc::channel(2);
         let mut linked = Arc::new(BitswapPeer::new(peer, without_id(address), is_inbound));
         let is_new = self.peers.send_if_modified(|peers| {
@@ -103,7 +104,8 @@ impl PeerRegistration {
 
 impl Drop for PeerRegistration {
     fn drop(&mut self) {
-        // Watchers aren't notified, because nothing waits for a peer to disconnect.
+        // Remove the connection without notifying the watchers of `peers`, because none of them waits for a peer to
+        // disconnect.
         self.exchange.peers.send_if_modified(|peers| {
             let mut connections = self.peer.connections.lock();
             connections.retain(|(id, _)| *id != self.id);

@@ -60,8 +60,8 @@ impl BitswapInbox {
         let is_unknown_peer = peer.wants.is_empty();
         let reading = if is_long { &peer.reading_long } else { &peer.reading_short };
         let _reading = if is_unknown_peer {
-            // Fail instead of waiting for this peer's read budget, because waiting would keep the stream's receive
-            // window in memory.
+            // This node wants nothing from the peer, so fail if the peer's read budget is used up. Waiting for the
+            // budget would keep the stream's receive window in memory.
             reading.try_acquire_many(permits(length)).map_err(io::Error::other)?
         } else {
             reading.acquire_many(permits(length)).await.map_err(io::Error::other)?

@@ -34,8 +34,8 @@ pub(crate) struct SendPermit {
 
 impl BitswapSendLanes {
     pub(crate) fn new(budget: MemoryBudget) -> Self {
-        // The lane size is an odd number, so that blocks of the usual sizes always leave a byte free. A lane then has
-        // no permits only if a message is waiting for it.
+        // Make each lane's size in bytes odd, so that blocks of the usual sizes never fill it exactly. Zero free
+        // permits then means that a message is waiting for the lane, which is how contention is detected.
         let lane_bytes = (budget.total() / 8).clamp(2 * MESSAGE_BYTES_MAX, LANE_BYTES_MAX) | 1;
         let lane = || Arc::new(Semaphore::new(lane_bytes));
         Self { budget, lane_bytes, quick: lane(), slow: lane() }
@@ -45,8 +45,9 @@ impl BitswapSendLanes {
     pub(crate) async fn acquire(&self, peer: &BitswapPeer, bytes: u32) -> SendPermit {
         let is_slow = || peer.reads_slowly.load(Ordering::Relaxed);
         if is_slow() || self.quick.available_permits() < self.lane_bytes / 2 || self.budget.spare() < bytes as usize {
-            // Wait until the peer's earlier messages are sent. A message that is prepared ahead of its turn can't move
-            // to the slow lane, so such messages must never fill a lane.
+            // The peer is slow or memory is short, so first wait until the peer's earlier messages are sent. Only a
+            // message that is being sent can move to the slow lane, so messages that are prepared in advance must never
+            // fill a lane.
             drop(peer.sending.acquire_many(MESSAGE_BYTES_MAX as u32).await);
         }
         let _own = Arc::clone(&peer.sending).acquire_many_owned(bytes).await.ok();

@@ -109,8 +109,8 @@ impl BitswapPeer {
     pub(crate) fn has_lost(&self, connection: ConnectionId, failure: &ping::Failure) -> bool {
         let is_late = match failure {
             ping::Failure::Timeout => true,
-            // libp2p doesn't report the first failed ping. The next ping then times out while opening its stream, which
-            // is reported as this error.
+            // Treat an I/O timeout as a ping timeout too. libp2p doesn't report the first failed ping; the next ping
+            // then times out while opening its stream, which is reported as `Other`.
             ping::Failure::Other { error } => {
                 error.downcast_ref::<io::Error>().is_some_and(|error| error.kind() == io::ErrorKind::TimedOut)
             }

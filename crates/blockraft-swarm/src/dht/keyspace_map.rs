@@ -46,8 +46,8 @@ impl Default for KeyspaceMap {
 }
 
 impl KeyspaceMap {
-    /// Whether another sweep may reuse this map. An old map isn't reused. Nor is the map of a small DHT, where every
-    /// new server matters and a single lookup finds it.
+    /// Whether another sweep of announcements may reuse this map instead of repeating its lookups. It may not if the
+    /// map is old, or if the DHT is small: there, every new server matters, and a single lookup finds them all.
     pub(crate) fn is_reusable(&self, table_peers: usize) -> bool {
         self.begun.elapsed() < REUSE_TIME_MAX && table_peers > 2 * REPLICAS
     }
@@ -63,7 +63,8 @@ impl KeyspaceMap {
         if let Err(index) = self.points.binary_search(&contact.point) {
             self.points.insert(index, contact.point);
         }
-        // Replaces the contact too, because the addresses of a peer that didn't respond may have been wrong.
+        // Store the peer, unless that would move its status back to an earlier `PeerStatus` variant. Replace its
+        // addresses along with the status, because if the peer didn't respond before, they may have been wrong.
         if self.peers.get(&contact.point).is_none_or(|(_, known)| *known <= status) {
             self.peers.insert(contact.point, (contact, status));
         }

@@ -131,7 +131,8 @@ impl DhtLookup {
         let is_real =
             |peer: &LookupCandidate| peer.has_responded || peer.witness.is_none_or(|id| !misleading.contains(&id));
         let real = || self.candidates.iter().filter(|(_, peer)| is_real(peer));
-        // Include dead peers when computing the radius, since they too take up entries in the responses.
+        // The radius is the distance from the target within which the lookup has seen all peers. Count dead peers too
+        // when computing it, since they also take up entries in the responses.
         let radius = real().nth(REPLICAS - 1).map_or(u64::MAX, |(distance, _)| *distance);
         let mut live = Vec::new();
         let mut late = Vec::new();

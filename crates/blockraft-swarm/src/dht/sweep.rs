@@ -52,8 +52,8 @@ impl ProvideSweep {
     pub(crate) async fn run(&self, names: Vec<Multihash>, count: impl Fn(Vec<KeyspacePoint>)) -> HashSet<Multihash> {
         let mut keys: Vec<SweepKey> = names.iter().map(|name| (point_of(name.as_bytes()), *name)).collect();
         keys.sort_unstable();
-        // Run the first lookup before splitting the keys into concurrent ranges, because in a small DHT it covers all
-        // of them.
+        // Look up the first key alone before splitting the keys into concurrent ranges: in a small DHT, that one lookup
+        // finds the closest peers of all keys.
         let Some((first, _)) = keys.first() else { return HashSet::new() };
         if self.explore(*first).await.is_none() {
             return names.into_iter().collect();
@@ -122,8 +122,8 @@ impl ProvideSweep {
                 is_taken = true;
             }
             if lagging.is_empty() {
-                // Retry the failed deliveries in the background: a short outage may have broken them, and ended before
-                // the replacement peers were contacted.
+                // If slow or failed peers were replaced by others, retry the failed deliveries in the background: the
+                // cause may have been a short outage that ended before the replacements were contacted.
                 if has_blamed {
                     let again = take(&mut *failed.lock()).into_iter();
                     let again = again.map(|batch| batch.deliver(self.host.clone(), Arc::default()).boxed());

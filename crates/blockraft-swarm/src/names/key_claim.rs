@@ -55,8 +55,8 @@ impl KeyClaim {
         Err(Failed.because("keys are being changed concurrently: see `blockraft key list`, and try again"))
     }
 
-    /// Removes a key's record. First replaces the last claim with an already expired one, because a claim that expects
-    /// the key to have no record would otherwise become valid again.
+    /// Removes a key's record. First overwrites the cluster's latest name claim with one that can never apply: a claim
+    /// made when the key had no record would otherwise apply again once the record is gone.
     pub(crate) async fn remove_record(node: &Node, id: PeerId, record: &KeyRecord) -> Result<(), SwarmError> {
         let last = Self::apply_last(node).await?;
         Self { id: id.to_bytes(), name: record.name.clone(), index: u64::MAX }.replace(node, last).await?;

@@ -220,15 +220,15 @@ impl KeyStore {
         if read(name).as_ref() == Some(&public) {
             return Ok(key);
         }
-        // Refresh the cache, since an operator may have added, removed or replaced files: list the directory, and
-        // reread any file that is cached as containing this key.
+        // Refresh the cache of public keys before checking for duplicates, since an operator may have added, removed or
+        // replaced key files: list the directory, and reread any file that is cached as containing the new key.
         let mut cached = core::mem::take(&mut *all);
         cached.retain(|_, known| *known != public);
         let found =
             self.names()?.filter_map(|name| cached.remove(&name).or_else(|| read(&name)).map(|known| (name, known)));
         all.extend(found.take(FILES_MAX));
-        // Refuse a duplicate key, unless it duplicates `self`: that key may have a second name, under which other
-        // members store it.
+        // Refuse a key that this node already has under another name. The exception is the peer key, `self`: it may
+        // have a second name, under which other members store it.
         if let Some((known, _)) = all.iter().find(|(name, known)| *name != OWN && **known == public) {
             return Err(Invalid.because(format!("this node already has the key, as {known}")));
         }
@@ -251,14 +251,16 @@ impl KeyStore {
         let written = durable_file::replace_with(path, bytes, &draft, create);
         // Flag the change before checking the result, since the new key may be in place even after an error.
         self.is_changed.store(true, Ordering::SeqCst);
-        // The parent directories are synced too, because the first start has created them.
+        // Sync the key directory's parents too: the node's first start has created these directories, and a power cut
+        // could otherwise lose them with the key.
         let mut parents = self.dir.ancestors().skip(1).take(2).filter(|dir| !dir.as_os_str().is_empty());
         written.and_then(|()| parents.try_for_each(sync_directory)).map_err(|error| failed(path, &error))
     }
 
     fn read(&self, name: &str) -> Result<Vec<u8>, SwarmError> {
         let path = self.path(name)?;
-        // Group permissions are allowed, because container volumes may add them.
+        // Refuse a key file that other users can access. Group permissions are allowed, because container volumes may
+        // add them.
         if fs::metadata(&path).is_ok_and(|file| file.mode() & 0o007 != 0) {
             return Err(Failed.because(format!(
                 "other users may read the key {}: run `{}`",

@@ -176,8 +176,9 @@ impl NamePublisher {
             let found: Vec<IpnsRecord> =
                 routing.get(id).await.into_iter().flatten().map(|found| found.record).collect();
             let Some((binding, now)) = self.current(id).await? else { return Ok(()) };
-            // Compare the value as well as the sequence number: the name's sequence may have advanced meanwhile, and a
-            // record with a number in between may come from an earlier publisher.
+            // Whether a record that was read back is the one just signed. Compare the value too, not only the sequence
+            // number: the name's number may have advanced meanwhile, and a record with a number in between may come
+            // from an earlier publisher.
             let is_signed = |found: &IpnsRecord| (found.sequence, &found.value) == (sequence, &value);
             let is_there = match routing {
                 IpnsRecordRouting::Dht(_) => {

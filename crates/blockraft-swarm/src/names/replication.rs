@@ -124,8 +124,9 @@ impl IpnsKeyReplication {
         let _lock = self.lock.lock().await;
         let view = self.update_files(Consistency::Linearizable).await?;
         let id = decode(&bytes)?.0.public().to_peer_id();
-        // The former key may have a tombstone, if its copies on other members were removed. Replace that tombstone
-        // before the key moves out of the file `self`, or a failure in between would get the key deleted.
+        // The former peer key has a tombstone if its copies on other members were removed, and only the file name
+        // `self` protects it from deletion. So replace the tombstone with a live record before the file is renamed;
+        // otherwise a failure in between would get the key deleted.
         let is_deleted = |former: &&PeerId| view.record(former).is_some_and(|record| record.is_deleted);
         if let Some(former) = view.files.get(OWN).filter(|former| **former != id).filter(is_deleted) {
             KeyRecord::live(&format!("former-{former}")).set(&self.node, *former).await?;
@@ -148,8 +149,8 @@ impl IpnsKeyReplication {
             (Err(error), None) if error.kind == Absent => {
                 let is_meant = |id, record: &KeyRecord| record.name == name || second_name(&record.name, id) == name;
                 let found = view.tombstones().into_iter().find(|(id, stored)| is_meant(*id, &stored.record));
-                // A tombstone with this name means that the key was already removed. That doesn't apply if the cluster
-                // has a newer key with the same name, which this node lacks.
+                // No key file has this name. If a tombstone has it, the key was already removed, so succeed. But fail
+                // if the cluster has a newer key with the same name, which this node hasn't fetched yet.
                 return found.map(|(id, _)| id).filter(|_| view.lacking_named(name).is_none()).ok_or(error);
             }
             (id, _) => id?,

@@ -123,7 +123,8 @@ impl NameResolver {
         if !may_be_cached {
             return self.ask(id, may_be_cached, asked).await;
         }
-        // Joins the lookup before checking the cache, so that a lookup can't finish unnoticed in between.
+        // Join the shared lookup of this name before checking the cache. In the opposite order, a running lookup could
+        // finish unnoticed in between, and would be repeated.
         let lookup = self.join((id, asked));
         if let Some(cached) = self.cached(id) {
             return Ok(cached);

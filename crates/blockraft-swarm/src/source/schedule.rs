@@ -319,7 +319,8 @@ fn ask(
             lane.rate.begin(now);
             need.ended.clone()
         }
-        // A probe isn't cancelled, because a late response still shows that the supplier has the content.
+        // Give a probe a token that is never cancelled: even once the block is no longer needed, a late response shows
+        // that the supplier has the content.
         WantType::Presence => {
             lane.probes += 1;
             CancellationToken::new()
@@ -404,8 +405,9 @@ impl SupplierEntry {
         if *self.last_miss.insert(miss) == FetchFailure::Absent {
             return None;
         }
-        // For a retained supplier, only a failed block request stops further block requests. A failed probe doesn't,
-        // since some suppliers never respond if they don't have the block.
+        // After any failure, a `Passing` supplier becomes dormant. Other suppliers stop getting block requests only
+        // after a failed block request, not after a failed probe, since some never respond to a probe for a block that
+        // they don't have.
         if self.retention == SupplierRetention::Passing {
             self.state = SupplierState::Dormant;
         } else if wanted == WantType::Block {

@@ -188,7 +188,8 @@ impl SupplierSearch {
         let mut findings = self.findings.lock();
         let finding = findings.entry(finder.name()).or_insert(ProviderFinderResult::Pending);
         match found {
-            // Keep an earlier successful result, because each change of the fetch's report costs a cluster write.
+            // If this finder has already found providers, don't overwrite that count with the one for a non-root block:
+            // each change of the fetch's status report costs a cluster write.
             Ok(_) if matches!(*finding, ProviderFinderResult::Providers(1..)) && *cid != self.root => {}
             Ok(count) => *finding = ProviderFinderResult::Providers(count),
             Err(reason) => *finding = ProviderFinderResult::Failed(reason),

@@ -59,7 +59,8 @@ impl ConnectionLayers {
 }
 
 /// Adds the WebSocket and private network layers to `socket`, and checks the peer's multistream greeting. Without that
-/// check, the bytes from a peer with a different key would be read as a length, and both sides would hang.
+/// check, the bytes from a peer with a different network key would be read as a message length, and both sides would
+/// hang.
 async fn below_noise(
     mut socket: Box<dyn Socket>,
     server: Option<WebSocket>,
@@ -70,8 +71,9 @@ async fn below_noise(
         socket = websocket::open(socket, server, tls).await?;
     }
     if let Some(network) = network {
-        // Fail early on a plaintext greeting. A peer without a key sends only that, which is shorter than the expected
-        // nonce, so the handshake would hang.
+        // Fail early if the peer sends the multistream greeting in plaintext, which means that it has no network key.
+        // Such a peer sends nothing more, and the greeting is shorter than the expected nonce, so the handshake would
+        // hang.
         let mut rest = GREETING.iter();
         let mut differs = false;
         let keyed = checked(socket, move |bytes| {

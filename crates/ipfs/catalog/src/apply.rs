@@ -255,8 +255,9 @@ impl<'a> ApplyContext<'a> {
         }
         let oldest_import = self.imports.oldest().unwrap_or(position.index);
         if oldest_import < since {
-            // Collect nothing while an import is open that predates the first `CollectOlder`: nodes told it that blocks
-            // were present without renewing their records, so it may depend on old blocks.
+            // Collect nothing while an import is open that began before the first `CollectOlder`. At that time, nodes
+            // reported blocks as already present without resetting their age, so the import may depend on blocks of any
+            // age.
             return Ok(DagOutcome::CollectionHeld);
         }
         let before = before.min(oldest_import);
@@ -276,8 +277,8 @@ impl<'a> ApplyContext<'a> {
         Ok(DagOutcome::Collected { blocks, bytes })
     }
 
-    /// Returns the log index that opened the newest open import. `None` before the first `CollectOlder`, since imports
-    /// needn't renew block records until then.
+    /// Returns the log index that opened the newest open import. `None` until the first `CollectOlder` command: before
+    /// it, any open import protects all blocks, so no block's age needs to be reset.
     fn newest_import(&self) -> Option<LogIndex> {
         self.collects_since.and_then(|_| self.imports.newest())
     }

@@ -110,7 +110,8 @@ impl RequestCommandContext<'_, '_> {
             RequestCommand::ReleasePin(pin) => pins.gradual.release(pins.dag, &pin),
             RequestCommand::Owner(owner, change) => pins.change_owner(position.index, &owner, change),
             RequestCommand::Refund { names, through } => pins.gradual.refund(pins.dag, &names, through),
-            // Refuse a nested author: `settle` has already unwrapped one, and a valid command has at most one.
+            // Refuse nested `Authored` wrappers: `settle` has already removed the outer one, and a valid command has at
+            // most one.
             RequestCommand::Authored(_) => Ok(DagOutcome::NotAllowed),
             RequestCommand::ReplacePin { old, new } => pins.replace(&old, &new),
             RequestCommand::FinishReplacement { old, new } => pins.gradual.finish_replacement(pins.dag, old, new),
@@ -157,8 +158,8 @@ impl RequestCommandContext<'_, '_> {
             ) => {
                 match self.pins.joined(request)? {
                     None => DagOutcome::PinAbsent,
-                    // The pin doesn't have this request's notes, so the original was removed and another client has
-                    // created a new one.
+                    // The matching pin lacks this request's metadata, so it isn't the pin of the first execution: that
+                    // one was removed, and another client has created a new one.
                     Some((_, pin)) if !request.waits && !pin.notes.includes(&request.notes) => DagOutcome::PinAbsent,
                     Some((pin, _)) if code == StoredOutcomeCode::AlreadyPinned => DagOutcome::AlreadyPinned { pin },
                     Some((pin, _)) => DagOutcome::PinExists { pin },

@@ -402,8 +402,8 @@ impl<T: Table> Catalog<T> {
         Ok(())
     }
 
-    /// Returns the log index that opened the newest open import. `None` before the first `CollectOlder`, since imports
-    /// needn't renew block records until then.
+    /// Returns the log index that opened the newest open import. `None` until the first `CollectOlder` command: before
+    /// it, any open import protects all blocks, so no block's age needs to be reset.
     fn newest_import(&self) -> Option<LogIndex> {
         self.collects_since.and_then(|_| self.imports.newest())
     }

@@ -18,8 +18,8 @@ use crate::offload::{SHORT_BYTES_MAX, offload, runtime};
 pub async fn decode_offloaded<T: Send + 'static>(cost: usize, work: impl FnOnce() -> T + Send + 'static) -> T {
     let Some(runtime) = runtime().filter(|_| cost > SHORT_BYTES_MAX) else { return work() };
     let (mut sender, receiver) = oneshot::channel();
-    // Run in a separate task: if the caller is an HTTP response whose client stalls, it isn't polled, and would keep
-    // its decoding permits.
+    // Decode in a separate task. The caller may be an HTTP response body, which isn't polled while its client stalls,
+    // and would then keep the permits that limit concurrent decoding.
     runtime.spawn(async move {
         let permits = DECODING.acquire_many(cost.clamp(COST_MIN, COST_MAX) as u32);
         let permits = match select(pin!(permits), pin!(sender.closed())).await {

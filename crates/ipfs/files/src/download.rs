@@ -127,7 +127,8 @@ impl<A: BlockAccess + Clone + 'static> FileDownload<A> {
         let piece = if let Some(lent) = lent {
             lent.attach(std::mem::take(&mut self.piece))
         } else {
-            // The copy needs no reservation here: the caller charges the buffers in which it queues copies.
+            // Don't reserve memory for this copy: the caller charges the buffers in which it queues pieces to the
+            // memory budget.
             Bytes::copy_from_slice(&self.piece.split_to(length.min(COPY_BYTES)))
         };
         if self.piece.is_empty() {

@@ -129,8 +129,8 @@ async fn read(
             break Err(error.into());
         }
     };
-    // Store the blocks still being hashed before returning any error in `ended`: they come earlier in the file, so
-    // their errors take precedence.
+    // Store the blocks still being hashed before returning a read or decoding error (`ended`): these blocks come
+    // earlier in the file, so their errors take precedence.
     while let Some((verified, _reservation)) = hashing.next().await {
         put(sink, verified, &mut held).await?;
     }
@@ -138,8 +138,8 @@ async fn read(
     Ok((roots, held))
 }
 
-/// The maximum number of bytes charged to the memory budget for an incomplete section. The cap is needed because
-/// padding and indexes can have any length, but the decoder discards them.
+/// The maximum number of bytes charged to the memory budget for a partly read CAR section. Without this cap, a CAR
+/// file's padding and index, which can have any length, would be charged although the decoder discards them.
 const PARTIAL_BYTES_MAX: u64 = 4 << 20;
 
 /// The blocks before the first corrupt section, and the error of that section.

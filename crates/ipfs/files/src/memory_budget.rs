@@ -317,8 +317,8 @@ impl BudgetState {
         Some(oldest.remove())
     }
 
-    /// Whether `bytes` more fit within the limit for blocks. A larger request needs only half of the limit to be free,
-    /// because caches always use some of it.
+    /// Whether `bytes` more fit within the memory limit for blocks. A request for over half of that limit needs only
+    /// half to be free, because caches always use some of it.
     fn fits(&self, bytes: usize) -> bool {
         let limit = self.blocks_max();
         self.used.saturating_add(bytes.min(limit / 2)) <= limit.saturating_add(self.overdraft)
@@ -440,8 +440,8 @@ impl<T> ReclaimableValue<T> {
 impl<T> Drop for ReclaimableValue<T> {
     fn drop(&mut self) {
         if let (Some(state), Some(ticket)) = (&self.budget.0, self.ticket) {
-            // Dropping the callback under the lock is safe: `self` still has an `Arc` to the value, so no reservation
-            // is released here.
+            // Unregister the value's release callback. Dropping it under the lock is safe: `self` still has an `Arc` to
+            // the value, so no reservation is released, which would take the lock again.
             state.lock().parked.remove(&ticket);
         }
     }

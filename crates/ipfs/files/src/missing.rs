@@ -79,7 +79,8 @@ pub async fn missing<A: BlockAccess + ?Sized>(
     }
     let mut found = BlockAvailability::default();
     while found.missing.len() < limits.missing_max {
-        // Inner nodes yield leaves faster than leaves can be checked, so no nodes are read while leaves pile up.
+        // Stop reading inner nodes while many leaves await their presence check: inner nodes yield leaves faster than
+        // those can be checked.
         let are_piled_up = search.leaves.len() >= 2 * LEAVES_AT_ONCE;
         let nodes = if are_piled_up { Vec::new() } else { last(&mut search.nodes, NODES_AT_ONCE) };
         // While unread inner nodes may still yield more leaves, postpone the presence check until a full batch of

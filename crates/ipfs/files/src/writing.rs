@@ -129,7 +129,8 @@ impl BlockSink {
     }
 
     async fn send_batch(&self) {
-        // Reserve the channel slot first, so that a cancelled wait loses no blocks.
+        // Reserve the channel slot before taking the batch, so that no blocks are lost if this future is dropped while
+        // it waits.
         let Ok(permit) = self.batches.reserve().await else { return };
         let blocks = take(&self.batch);
         if !blocks.is_empty() {

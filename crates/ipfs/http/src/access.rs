@@ -175,8 +175,8 @@ async fn caller(
         && !is_forwarded(&request.headers);
 
     if audience == RouteAudience::Everybody {
-        // Health checks and the web console's static files expose no data. Once tokens protect the other routes, serve
-        // these under any host name.
+        // These routes (health checks and the web console's static files) expose no data. So apply the host name check
+        // against DNS rebinding only until the cluster has a token, which then protects the other routes.
         if is_direct
             && let Err(denial) = check_host(AllowedHosts::Loopback)
             && !matches!(served.first_token.was_created(&served.node, ReplicaFreshness::Local).await, Ok(true))
@@ -243,8 +243,8 @@ async fn holder(served: &HandlerState, audience: RouteAudience, request: &Parts)
     let started = Instant::now();
     let read = served.node.reference(name.token_label(), Consistency::Linearizable).await;
     let reference = read.map_err(|_| AccessDenial::Refused(StatusCode::SERVICE_UNAVAILABLE, UNVERIFIED))?.value;
-    // This may overwrite a later time from a concurrent check. That is harmless, because it only shortens the token
-    // lease.
+    // Renew the lease during which reads may check tokens against the local replica. Overwriting a later time from a
+    // concurrent check is harmless: it only shortens the lease.
     *served.tokens_confirmed.lock() = Some(started);
     reference.and_then(valid).map(|token| Caller::Holder(name, token)).ok_or(unknown)
 }
@@ -252,7 +252,8 @@ async fn holder(served: &HandlerState, audience: RouteAudience, request: &Parts)
 /// Whether the local replica may accept a token without a linearizable read. Never true for writes, so a revoked token
 /// can't change anything.
 fn trusts_replica(served: &HandlerState, audience: RouteAudience, request: &Parts) -> bool {
-    // Diagnostic routes always trust the local replica, because operators need them most when there is no quorum.
+    // Diagnostic routes always check tokens against the local replica, because operators need these routes most when
+    // there is no quorum.
     let is_diagnostic =
         audience == RouteAudience::Holders && matches!(request.uri.path(), "/metrics" | "/overview" | "/page/activity");
     let has_lease = served.tokens_confirmed.lock().is_some_and(|started| started.elapsed() < TOKEN_LEASE);
@@ -295,8 +296,8 @@ fn refusal(status: StatusCode, text: &'static str) -> Response {
     response
 }
 
-/// The maximum number of refused uploads that a group of routes reads at a time. They take no request slot, so without
-/// a limit a client without a token could keep all connections of a trusted proxy busy.
+/// The maximum number of refused uploads whose bodies a group of routes reads and discards at a time. They take no
+/// request slot, so without a limit a client without a token could keep all connections of a trusted proxy busy.
 const DRAINS_MAX: usize = 32;
 
 /// How long reads trust the local replica after a linearizable token check, and so how long a partitioned member can

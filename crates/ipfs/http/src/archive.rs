@@ -168,8 +168,8 @@ where
             path.push(b'/');
             path.extend_from_slice(rest);
         }
-        // Also limit the summed length of the names, in which `../` counts at its full length although it shortens
-        // `path`. The path length limit thus restricts the depth too.
+        // Apply the path length limit to the summed length of the names too. A `../` shortens `path` but adds to that
+        // sum, so the limit also restricts the nesting depth.
         let names: usize = self.names.iter().rev().skip(1).map(|name| name.len() + 1).sum();
         if path.len().max(names) > PATH_BYTES_MAX {
             return Err(ArchiveError::LongPath);

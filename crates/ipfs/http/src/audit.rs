@@ -27,7 +27,8 @@ pub(crate) fn admit(request: &mut Parts, caller: &Caller) -> RequestRecord {
     let method = &request.method;
     let path = request.uri.path();
     let is_anonymous = !matches!(caller, Caller::Holder(..)) && !caller.may(TokenScope::Write);
-    // Skip RPC requests, which are audited per command, and pin creation, which removes nothing.
+    // Don't audit reads or anonymous clients. Also skip RPC requests, which are audited per command instead, and pin
+    // creation, which removes nothing.
     if method.is_safe() || is_anonymous || path.starts_with("/api/v0/") || (method == Method::POST && path == "/pins") {
         return RequestRecord::default();
     }

@@ -166,7 +166,8 @@ async fn accept_all(
         };
         let mut permit = table.admit(from.ip(), allowance).await;
         if permit.is_none() {
-            // Yield, so that earlier overflow connections can send their responses before this one evicts them.
+            // The connection limit is reached, so admit this as an overflow connection, which serves only one request.
+            // Yield first, so that earlier overflow connections can respond before this one evicts them.
             yield_now().await;
             permit = overflow.admit(from.ip(), PerAddressConnectionLimit::All).await;
         }

@@ -35,7 +35,7 @@ pub(crate) fn routes() -> Router<Arc<HandlerState>> {
 /// Counters since the node's start, and the cluster's size. Reads no disk, and needs no quorum.
 async fn activity(State(served): State<Arc<HandlerState>>) -> Response {
     let node = &served.node;
-    // Count only these route groups, or the console would count its own polling.
+    // Count only gateway, RPC and pinning requests, so that the web console's own polling isn't included.
     let statuses =
         [RouteGroup::Gateway, RouteGroup::Rpc, RouteGroup::Pins].map(|route| &served.traffic.of(route).statuses);
     let requests: u64 = statuses.into_iter().flatten().map(|count| count.load(Ordering::Relaxed)).sum();

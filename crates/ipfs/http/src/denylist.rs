@@ -231,7 +231,8 @@ impl Denylist {
         let path = names.join(b"/".as_slice());
         let texts = if self.functions.is_empty() { Vec::new() } else { subject.hashed_texts(&path) };
         let hashes = texts.iter().flat_map(|text| self.functions.iter().map(|function| Multihash::of(*function, text)));
-        // A hashed exception lifts only denials of the same hash, because Kubo prefers some forms of rules to others.
+        // Find the last rule for each hashed form of the path, and drop it if it is an exception (`!`). A hashed
+        // exception thus lifts only denials of the same hash, because Kubo prefers some forms of rules to others.
         let hashed = hashes
             .filter_map(|hash| self.hashed.matching(hash).map(|(number, ())| number).max())
             .filter(|number| self.reason(*number).is_some());

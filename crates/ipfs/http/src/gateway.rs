@@ -113,7 +113,8 @@ async fn dispatch(State(served): State<Arc<HandlerState>>, request: Request, nex
             let host = HostRootMapping::Domain(origin.authority.host());
             site::ignore_dates(&mut request.headers);
             let mut response = match site::root(&served.node, reference).await {
-                // All blocks are visible here: the operator chose the site's root, and no path leads above it.
+                // Serve a site's blocks to every client, even if they aren't marked for sharing: the operator chose the
+                // site's root, and no path leads above it.
                 Ok(root) => serve_root(&served, BlockVisibility::All, &root, host, request).await.into_response(),
                 Err(refusal) => refusal.into_response(),
             };
@@ -200,7 +201,8 @@ async fn serve_named(State(served): State<Arc<HandlerState>>, request: Request) 
     }
     let named = match ResolvedName::of(&served.node, name).await {
         Ok(named) => named,
-        // Hide the real error, which would reveal which IPNS names belong to the cluster.
+        // This client may read only shared content, so hide why the name didn't resolve: the real error would reveal
+        // which IPNS names belong to the cluster.
         Err(_) if visibility == BlockVisibility::Shared => return Err(GatewayError::unshared()),
         Err(refusal) if served.node.swarm().is_some() => return Ok(for_ttl(Err(refusal))),
         Err(refusal) => return Err(refusal),
@@ -226,7 +228,8 @@ async fn serve_domain(
     mut request: Parts,
 ) -> Result<(Response, Duration), GatewayError> {
     check_denylist(served, domain, request.uri.path())?;
-    // Anybody can write a DNSLink record, so restrict visibility as for a root that the client chose.
+    // Anybody can point a DNSLink record at any CID, so serve only the content that the client could also request by
+    // CID.
     let visibility = BlockVisibility::of(served, &request);
     let is_passing = |status| matches!(status, StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT);
     let ResolvedName { value, ttl, .. } = match ResolvedName::of(&served.node, domain).await {

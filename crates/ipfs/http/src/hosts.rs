@@ -125,8 +125,8 @@ impl VirtualHosts {
 
 fn subdomain<'a>(name: &'a str, domain: &str) -> Option<HostTarget<'a>> {
     let (front, end) = name.split_at_checked(name.len().checked_sub(domain.len())?)?;
-    // Match names with extra labels in front too. They must not become path gateways, whose pages could use the cookies
-    // of the parent subdomain.
+    // `root` may have several labels, so that `x.CID.ipfs.DOMAIN` matches too. Such a host must not become a path
+    // gateway, whose pages could use the cookies of `CID.ipfs.DOMAIN`.
     let (root, namespace) = front.strip_suffix('.').filter(|_| end.eq_ignore_ascii_case(domain))?.rsplit_once('.')?;
     if namespace.eq_ignore_ascii_case("ipfs") {
         return Some(HostTarget::Subdomain { root });

@@ -217,8 +217,8 @@ async fn respond(
     ignored: Option<String>,
 ) -> Result<Response, PinningError> {
     let mut entry = PinEntry::read(&served.node, pins, id).await?;
-    // Also wait for a complete pin whose size is unknown: another task may have just completed it, and still be
-    // measuring it.
+    // Before responding, wait a while for an unfinished pin to complete. Wait for a complete pin of unknown size too:
+    // another task may have just completed it, and still be measuring it.
     if (entry.status.is_unfinished() || (entry.pin.is_complete && !entry.pin.is_measured))
         && let Some(work) = served.active_pins.begin(&served.node, id, entry.pin.owner.as_ref())
     {

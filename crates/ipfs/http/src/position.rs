@@ -34,7 +34,8 @@ pub(crate) fn told(router: Router, served: &HandlerState) -> Router {
             if matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) {
                 return response;
             }
-            // A failed command counts as having run, because it may have done part of its work.
+            // If the client asked for the log position, treat a failed command (status 500) as having run, because it
+            // may have done some of its writes.
             let has_run = status.is_success() || (is_asked && status == StatusCode::INTERNAL_SERVER_ERROR);
             // After a write, get the position with a linearizable read, since this node may not have applied the
             // write's entry yet. If that read fails, omit the header rather than send an older position.

@@ -19,9 +19,10 @@ impl QuorumFailure {
     }
 }
 
-/// Renders an error, and marks the response if a missing quorum can cause errors of this kind.
+/// Renders an error response. If a missing quorum can cause errors of this kind, attaches a `QuorumFailure`, so that
+/// middleware can append the cluster's health verdict to the message.
 ///
-/// Clients match the exact texts of other errors, such as that of an absent block.
+/// Other errors aren't marked, because clients match their exact texts, such as that of an absent block.
 pub(crate) fn marked(
     kind: ErrorKind,
     message: String,

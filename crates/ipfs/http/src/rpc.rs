@@ -92,7 +92,8 @@ async fn respond(
         query = std::iter::once(("arg", argument.as_bytes())).chain(query.pairs()).collect();
     }
     let lacks_swarm = served.node.swarm().is_none() && unsupported::needs_swarm(command);
-    // On a node without a swarm, a command that needs one only returns advice, so the scope `read` is enough.
+    // On a node without a swarm, a command that needs the swarm does nothing but return advice, so a token with the
+    // scope `read` is enough.
     let scope = if lacks_swarm { TokenScope::Read } else { guard::scope_of(command) };
     let record = audit::begin(&parts, &caller, command, &query);
     if let Some(refusal) = guard::refusal(&parts, &caller, command, scope) {

@@ -211,8 +211,8 @@ impl Server {
 
     fn api_routes(&self) -> Router {
         let address_scope = self.api.as_ref().map_or(AddressScope::Loopback, |api| api.address_scope);
-        // Health and metrics have their own slots, so they respond under any load. The page holds no data, and asks for a
-        // token where one is needed.
+        // Health checks and metrics have their own request slots, so they respond under any load. The web console's
+        // static files are open to all: they hold no data, and the console asks for a token where one is needed.
         let probes = || RequestSlots::new(&self.served, RoutePurpose::Probes);
         let users = || RequestSlots::new(&self.served, RoutePurpose::Users);
         let open = self.ready(health::routes(), &probes()).merge(self.ready(page::routes(), &users()));

@@ -62,7 +62,8 @@ async fn visit<A: BlockAccess + Clone>(
     let path = site.page(destination).await?;
     let Err(mut refusal) = site.open(&path).await else { return Ok(()) };
     if destination.status.is_redirection() && refusal.is_about_a_name() {
-        // This is no redirect loop if an earlier rule handles the missing target.
+        // The rule redirects to a missing path. That is a loop only if the same rule then matches that path, rather
+        // than an earlier rule.
         if rules.apply(&path.names).ok().flatten().as_ref() != Some(destination) {
             return Ok(());
         }

@@ -4,7 +4,7 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | [`member`] | the catalog's state machine, the payload gate, and the steps of reads, writes, pins and MFS commits |
+//! | [`member`] | the catalog's state machine, the append gate (which keeps an entry out of the log until its payloads are stored), and the steps of reads, writes, pins and MFS commits |
 //! | [`payloads`] | replicates, fetches and reclaims block payloads outside the Raft log |
 //! | [`keeper`] | background tasks that complete, replace, release and expire pins |
 //! | [`tiering`] | tiered storage: packing, eviction, cold reads, checkpoints and pack removal |

@@ -44,8 +44,8 @@
 //!
 //! 1. Perform each step that a request's state machine asks for, then report the result to it. The machine returns its
 //!    response once.
-//! 2. Perform data plane effects in the order they are emitted, and pass the results of applied entries to the gate in
-//!    log order.
+//! 2. Perform data plane effects in the order they are emitted, and pass the results of applied entries to the append
+//!    gate (`DataPlaneAppendGate`) in log order.
 //! 3. Take all timestamps from one monotonic clock in this process.
 
 pub mod config;

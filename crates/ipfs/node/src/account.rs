@@ -172,8 +172,8 @@ impl QuotaAccount {
                 account.settle(upload, settlement).await?;
                 Ok(account.imports_of(upload).await?.contains(&import))
             }
-            // Don't discard the charges if another open import shares this upload id, which very rarely happens to two
-            // imports of the same log entry.
+            // Don't discard the charges if another open import has the same upload id, since they may be that import's.
+            // Very rarely, two imports that one log entry opened get the same id.
             QuotaChargeOutcome::Discard if account.imports_of(upload).await?.iter().any(|open| *open != import) => {
                 Ok(false)
             }
@@ -219,7 +219,8 @@ impl QuotaAccount {
         self: &Arc<Self>,
         blocks: Vec<Block>,
     ) -> Result<Vec<Result<Written, WriteError>>, QuotaChargeError> {
-        // The caller may drop the future while puts are in flight, but the account still needs their outcome.
+        // Run the puts in a task of their own: the caller may drop the future while they are in flight, but the account
+        // still needs their outcome.
         runtime::spawn(Arc::clone(self).put_paid(blocks)).await.map_err(|_| QuotaChargeError::Stopping)?
     }
 
@@ -299,7 +300,8 @@ impl OwnerAccount {
         let mut through = None;
         let admitted = async {
             self.charge(&sizes, session, &mut through).await?;
-            // Do this after the charge, so that only an upload that fits in the quota can trigger garbage collection.
+            // Limit the owner's garbage only after the charge has succeeded, so that only an upload that fits in the
+            // quota can trigger garbage collection.
             self.limit_waste().await
         };
         let written = match admitted.await {
@@ -312,7 +314,8 @@ impl OwnerAccount {
             sizes.iter().enumerate().filter(|(index, _)| has_failed(*index)).map(|(_, (name, _))| *name).collect();
         if let Some(through) = through {
             for names in Vec::from_iter(Names::lists(&failed)) {
-                // If the refund fails, the leader's sweep refunds the remaining charges.
+                // Refund the charges for the failed puts. If that fails too, stop: the leader's sweep refunds the
+                // remaining charges.
                 if self.node.request(None, RequestCommand::Refund { names, through }).await.is_err() {
                     break;
                 }
@@ -500,7 +503,8 @@ impl TokenUsageCounter {
     ) -> Result<(), QuotaChargeError> {
         let node = &self.node;
         let name = self.name.usage_label();
-        // A lock serializes the calls through this node. The compare-and-swap detects calls through other nodes.
+        // A lock serializes this node's updates of the token's usage. The compare-and-swap below detects concurrent
+        // updates through other nodes.
         let index = BuildHasherDefault::<DefaultHasher>::default().hash_one(&self.name) as usize;
         let charge_locks = &node.shared.charging;
         let _charge_lock = match charge_locks.get(index % charge_locks.len()) {
@@ -539,8 +543,8 @@ impl TokenUsageCounter {
 /// The maximum number of bytes that a call charges in advance. If the node crashes, they stay charged to the token.
 const AHEAD_BYTES_MAX: u64 = 8 << 20;
 
-/// The maximum number of charged multihashes that an account keeps in memory. The last charge may exceed it; the
-/// charged blocks are then found by a catalog scan.
+/// The maximum number of charged blocks whose multihashes an account keeps in memory. The last charge may exceed this
+/// limit; the blocks to settle are then found by a catalog scan.
 const NAMES_MAX: usize = 1_024;
 
 /// The maximum number of identity placeholders that are charged and put together.

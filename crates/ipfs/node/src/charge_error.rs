@@ -96,7 +96,7 @@ pub(crate) fn usage_in_words(used: u64, unpinned: u64, quota: u64) -> String {
     if unpinned == 0 { total } else { format!("{total}, {} of that by unpinned uploads", human(unpinned)) }
 }
 
-/// Advice on how an owner can free quota. With a token that has no owner, the suggested command would delete all
-/// unpinned blocks of the cluster.
+/// Advice on how an owner can free quota. It specifies the owner's token because, with a token that has no owner,
+/// `ipfs repo gc` would delete all unpinned blocks of the cluster.
 pub(crate) const QUOTA_ADVICE: &str = "remove pins, delete unpinned uploads (`ipfs repo gc` with the owner's token), \
     or ask the operator to raise the quota";

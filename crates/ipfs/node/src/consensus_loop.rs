@@ -4,7 +4,7 @@
 //!
 //! | thread | purpose |
 //! |---|---|
-//! | `raft` | The consensus loop. Owns the core, the gate and the data plane, and does no I/O. |
+//! | `raft` | The consensus loop. Owns the Raft core, the payload gate and the data plane, and does no I/O. |
 //! | `apply`, `flush` | Apply committed entries in order; flush the catalog before log compaction. |
 //! | `log`, `log-read` | Write all queued log batches with one sync; read entries. |
 //! | `blocks-write`, `blocks-read-…` | Write queued blocks and compact segments; read payloads. |

@@ -22,8 +22,8 @@
 //! ```
 //!
 //! The `member` module of `blockraft-node-core` contains the sans-IO logic, which the simulator also runs: the payload
-//! gate, the catalog state machine, log replay at startup, and the steps of reads and writes. This crate adds the async
-//! tasks and the API.
+//! gate (which holds log entries back until their payloads are stored), the catalog state machine, log replay at
+//! startup, and the steps of reads and writes. This crate adds the async tasks and the API.
 //!
 //! # Threads and tasks
 //!

@@ -15,8 +15,9 @@ pub enum MembersError {
     /// Refused permanently: the request itself is invalid.
     #[error("refused: {0}")]
     Refused(MembershipChangeRefusal),
-    /// Nothing was changed, because a removed member may have the last copy of a block or an IPNS key. Let the others
-    /// copy it, or call [`change_members_accepting_data_loss`](crate::Node::change_members_accepting_data_loss).
+    /// Nothing was changed, because a removed member may have the last copy of a block or an IPNS key. Let the
+    /// remaining members copy the block or key, or call
+    /// [`change_members_accepting_data_loss`](crate::Node::change_members_accepting_data_loss).
     #[error("refused: {reason}")]
     LastCopy {
         /// A description of the data that would be lost.

@@ -167,8 +167,8 @@ impl Node {
         self.shared.rollback_guard.marks()
     }
 
-    /// Records which processes of the other members took part in consensus, so that a transport can refuse a process
-    /// whose node has since been started elsewhere.
+    /// Returns the record of which processes of the other members took part in consensus. A transport uses it to refuse
+    /// a process whose node has since been started elsewhere.
     #[must_use]
     pub fn heard_starts(&self) -> Arc<ClonedMemberDetector> {
         self.shared.rollback_guard.starts()

@@ -60,8 +60,8 @@ impl SettingsWatch {
             _ = self.ticks.tick() => {}
             () = gate.is_awaited.notified() => return,
         }
-        // Only a full member may give up waiting for a leader. A new node that hasn't yet applied the entry that added
-        // it may have a block, but not the later denylist rule for it.
+        // Only a node that has applied the entry that added it may stop waiting for a leader and use its last known
+        // settings. A newer node may already have a block, but not the later denylist rule for it.
         let is_member = node.memberships().borrow().membership.incarnation(node.shared.identity.node).is_some();
         let counts = is_member && node.current_leader().is_none();
         self.ticks_without_leader = if counts { self.ticks_without_leader.saturating_add(1) } else { 0 };

@@ -3,13 +3,13 @@
 //! An owner's upload keeps an import open, and its quota charges are tagged with a number that is derived from the
 //! import's id. The upload ends in one of three ways:
 //!
-//! - It succeeds. Pins have removed the charges, or the node acknowledges the blocks by charging them again without a
-//!   number. The node responds only if the import was still open afterwards.
+//! - It succeeds. Either pinning the blocks has removed their charges, or the node makes the charges final by charging
+//!   the blocks again without a number. The node responds only if the import was still open afterwards.
 //! - It fails. The node waits for its puts, discards the charges with its number, and ends the import.
 //! - The node stops, or the discard fails. The import expires, and the leader discards the charges.
 //!
-//! A fetch, and an upload of one unpinned block, need no import. They use a random even number, which only their own node
-//! discards.
+//! A fetch, and an upload of one unpinned block, need no import. Their charges are tagged with a random even number,
+//! and only the node that made them discards them.
 
 use std::sync::Arc;
 
@@ -144,7 +144,8 @@ impl Upload {
     }
 
     async fn acknowledge(&self) -> Result<(), BlockAccessError> {
-        // A single block can't be left partly uploaded, so it needs no import. Without an import, its charge is final.
+        // Store the held-back block, if the upload had only that one. A single block can't be left partly uploaded, so
+        // it needs no import, and its quota charge is final at once.
         if let Some(block) = self.take_held() {
             self.put(vec![block]).await?;
         }

@@ -1,4 +1,5 @@
-//! A leader that could not commit abstains from campaigning until its uncommitted tail is committed or replaced.
+//! A leader that stepped down because it could not commit abstains from campaigning until its uncommitted tail is
+//! committed or replaced.
 //!
 //! Otherwise a member whose payloads no other member can fetch would win again and again with the longest log. The
 //! abstention ends when the tail commits, when another leader replaces the tail, or after a while without a leader:

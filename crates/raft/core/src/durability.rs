@@ -170,7 +170,7 @@ impl PersistTracker {
 
     /// Replaces the log with a snapshot that ends at `point`; the next batch resets the log on disk. Only the old
     /// entries up to `committed` are known to match the snapshot, so no later entry counts as durable until the
-    /// snapshot is.
+    /// snapshot itself is durable.
     pub(crate) fn reset(&mut self, point: PositionWithDigest, committed: LogIndex) {
         self.next_heads.clear();
         self.next_truncate_from = None;

@@ -203,7 +203,8 @@ fn match_prev(member: &mut MemberState, from: NodeId, append: &AppendEntries) ->
         return conflict(None, last.index.next());
     }
     let Some(ours) = member.log.term_at(prev.index) else {
-        // The preceding entry is compacted here, so it is committed and must match the leader's.
+        // The entry that precedes the append has been compacted from this log. So it is committed, and must match the
+        // leader's entry.
         return Ok(());
     };
     if ours != prev.term {

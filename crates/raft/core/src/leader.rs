@@ -120,7 +120,8 @@ impl Leader {
                 self.append_membership(member, before);
                 return RoleTransition::Stay;
             }
-            // Restart the stall timer, so that a voter that comes back gets the full timeout to catch up.
+            // Restart the commit stall timer, so that if this leader stays in office, a voter that comes back gets the
+            // full timeout to catch up.
             self.commit_still_ticks = 0;
             let last = member.log.last().position;
             if self.members().any(|(peer, _)| member.membership().is_voter(*peer)) {
@@ -155,8 +156,8 @@ impl Leader {
             if member.estimates_decayed() {
                 progress.decay();
             }
-            // Expect no progress from a member that isn't being sent entries, so that it doesn't trigger the
-            // `FollowerFrozen` alarm.
+            // `due` is the index that the member is expected to reach. It is zero for a member that isn't being sent
+            // entries, so that its lack of progress doesn't trigger the `FollowerFrozen` alarm.
             let due =
                 if gets_entries(member, peer, self.first_index) { member.log.last_index() } else { LogIndex::ZERO };
             let diagnosis = progress.tick(due, timeout, measured_max);
@@ -228,8 +229,8 @@ impl Leader {
         let bytes = bodies.iter().fold(0_u64, |sum, body| sum.saturating_add(u64::from(body.bytes)));
         let bytes_before = member.log.uncommitted_bytes();
         let entries_before = member.uncommitted_entries();
-        // The limits apply only if some entry is already uncommitted. Otherwise an oversized proposal could never be
-        // accepted.
+        // The limits on uncommitted bytes and entries apply only if some entry is already uncommitted. Otherwise a
+        // proposal that exceeds them by itself could never be accepted.
         let too_many_bytes = bytes_before > 0 && bytes_before.saturating_add(bytes) > options.uncommitted_bytes_max;
         let entries = entries_before.saturating_add(bodies.len() as u64);
         let too_many_entries = entries_before > 0 && entries > options.uncommitted_entries_max;

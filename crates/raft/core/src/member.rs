@@ -52,8 +52,8 @@ pub(crate) struct MemberState {
     /// The last index given to the driver to apply; at most `commit_index`.
     handed_out: LogIndex,
     /// The highest index up to which appends from the current leader have confirmed, since this member started, that
-    /// the two logs match. An index from the leader alone doesn't prove that: after a lost write, the disk may contain
-    /// other entries than the acknowledged ones.
+    /// the two logs match. The index that the leader remembers as acknowledged doesn't prove a match: after a lost
+    /// write, the disk may contain other entries than the acknowledged ones.
     pub(crate) proven: LogIndex,
     /// The id of this member's latest election attempt.
     campaign: CampaignId,

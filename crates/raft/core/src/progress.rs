@@ -249,7 +249,8 @@ impl FollowerProgress {
         if let Some((_, ticks)) = &mut self.timed_round {
             *ticks = (*ticks + 1).min(measured_max);
         }
-        // Cap this timer at twice `measured_max`, since the acknowledgement timeout can be 1.5 times that.
+        // Count the ticks spent waiting for an acknowledgement. The cap is twice `measured_max`, since the
+        // acknowledgement timeout can be 1.5 times `measured_max`.
         self.wait.ticks = (self.wait.ticks + 1).min(measured_max.saturating_mul(2));
         self.silent_ticks = self.silent_ticks.saturating_add(1);
         let behind = self.match_index < last && self.waiting_for.is_none();
@@ -284,8 +285,9 @@ impl FollowerProgress {
         self.repeated_commit(commit_index)
     }
 
-    /// Returns the commit index for an extra heartbeat that reuses the current round number. Its response can't be
-    /// distinguished from an earlier response in that round, so `must_still_hold` isn't set.
+    /// Returns the commit index to send in an extra heartbeat, which reuses the current round number. The response to
+    /// that heartbeat can't be distinguished from an earlier one in the round, so it isn't used to detect lost data
+    /// (`must_still_hold`).
     pub(crate) fn repeated_commit(&mut self, commit_index: LogIndex) -> LogIndex {
         self.told_commit = commit_index.min(self.match_index);
         self.told_commit
@@ -426,12 +428,13 @@ impl FollowerProgress {
         self.next_index = self.next_index.max(self.match_index.next());
         self.inflight.free_through(self.match_index);
         self.await_acknowledgement();
-        // Switch from probing to replication, except in `ForSignOfLife`: this acknowledgement may predate the broken
-        // connection, so it doesn't show that the follower is still alive.
+        // Switch from probing to replication, unless the follower was reported unreachable (`ForSignOfLife`): this
+        // acknowledgement may predate that report, so it doesn't show that the follower is still alive.
         if matches!(self.state, ReplicationState::Probe(ProbeWait::None | ProbeWait::ForResponse)) {
             self.state = ReplicationState::Replicate;
-            // The follower may accept the first part of an append while it waits for the payloads of the rest. So treat
-            // all entries sent in this stream as still in flight.
+            // Continue after the last entry sent in this stream, not after the acknowledged one. The follower may have
+            // accepted only the first part of an append while it waits for the payloads of the rest, which needn't be
+            // resent.
             self.next_index = self.sent_through.next();
         }
         assert!(self.match_index < self.next_index, "the next index must be above the match index");
@@ -439,7 +442,8 @@ impl FollowerProgress {
 
     fn conflicted(&mut self, prev_index: LogIndex, hint: ConflictHint, log: &LogView) -> ProgressDiagnosis {
         match self.state {
-            // An append of the pipeline was lost, so a later append found a gap.
+            // A conflict during pipelined replication means that an append was lost, and a later one found the gap. Go
+            // back to probing.
             ReplicationState::Replicate => {
                 self.probe();
                 ProgressDiagnosis::Nothing
@@ -496,9 +500,9 @@ impl FollowerProgress {
                 return self.fence(reply.last_durable);
             }
         }
-        // If the follower awaits the payload of an entry that the leader has compacted, probe again, which leads to a
-        // snapshot. The payload may have been deleted on all members by now, and a snapshot lists only payloads that
-        // still exist.
+        // If the follower awaits the payload of an entry that the leader has compacted, probe again, so that the
+        // follower is offered a snapshot. The payload may have been deleted on all members by now, and a snapshot lists
+        // only payloads that still exist.
         let has_sent =
             matches!(self.state, ReplicationState::Replicate | ReplicationState::Probe(ProbeWait::ForResponse));
         if has_sent && self.waiting_for.is_some_and(|index| index <= log.anchor().position.index) {

@@ -73,8 +73,8 @@ impl Raft {
         let RestoredState { id, group, hard_state, anchor, last, terms, applied, tail, lost_tail, .. } = restored;
         let log = LogView::new(anchor, last, terms, &tail, config.options().uncommitted_entries_max);
         let mut durability = PersistTracker::new(config, group, last.position.index);
-        // A snapshot can become durable before its term does. After a crash in between, the restored term comes only
-        // from the snapshot, so persist the hard state now.
+        // A snapshot can become durable before the hard state with its term does. After a crash in between, the
+        // restored term comes only from the snapshot, so persist the hard state now.
         if hard_state.voted_for.is_none()
             && Term::default() < hard_state.term
             && hard_state.term == anchor.position.term
@@ -192,8 +192,8 @@ impl Raft {
         let member = &self.member;
         let told = &self.told_membership;
         let is_told = (told.index, told.membership_status) == (member.membership_index(), membership_status(member));
-        // Skip the full comparison for a committed configuration: it is never replaced by another one at the same
-        // index.
+        // Compare the member lists only for an uncommitted configuration: a committed one is never replaced by another
+        // at the same index.
         if is_told && (told.membership_status == MembershipStatus::Committed || told.membership == *member.membership())
         {
             return None;
@@ -332,9 +332,9 @@ impl Raft {
 
     /// Follows `from` in `term`, which is at least the current term, if `from` can be the leader.
     ///
-    /// No member follows a leader whose removal is committed here. After a forced recovery, the former members may
-    /// still be alive. Their leader would count this member's acknowledgements for entries that are compacted here,
-    /// although different entries were compacted.
+    /// This member never follows a leader whose removal it knows to be committed. After a forced recovery, the former
+    /// members may still be alive and have a leader. This member would acknowledge that leader's entries at indexes
+    /// that it has compacted, because it can no longer see that its own entries there were different.
     fn follow(&mut self, from: NodeId, term: Term) -> Option<(&mut Follower, &mut MemberState)> {
         if self.member.memberships.has_removed(from) {
             return None;

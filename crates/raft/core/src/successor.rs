@@ -26,9 +26,9 @@ pub enum SuccessorIneligibility {
 impl Status {
     /// The live voters to which this leader can hand over, best first; empty unless this member leads.
     ///
-    /// A voter is live if it isn't fenced and was heard within `silence_max` ticks. It may be behind, since a transfer
-    /// first brings its target up to date. Filter with [`check_successor`](Self::check_successor) if that must not
-    /// take long.
+    /// A voter is live if it isn't fenced (excluded from quorums for losing acknowledged entries) and was heard within
+    /// `silence_max` ticks. It may be behind, since a transfer first brings its target up to date. Filter with
+    /// [`check_successor`](Self::check_successor) if that must not take long.
     #[must_use]
     pub fn successors(&self, silence_max: u32) -> Vec<NodeId> {
         let progress = self.progress.iter().map(|(node, progress)| (*node, *progress));

@@ -249,7 +249,8 @@ impl ApplyThread {
 fn run_interleaved(idle: &Mutex<IdleApplierSlot>, waiting: &Receiver<StateMachineJob>) {
     loop {
         let jobs = next_jobs(waiting);
-        // Take the state machine even when exiting, so that it is dropped on this thread.
+        // Take the state machine out of the slot shared with the loop even if no more jobs will come, so that it is
+        // dropped on this thread.
         let applier = idle.lock().applier.take();
         let (Some(jobs), Some(mut applier)) = (jobs, applier) else { return };
         let count = jobs.len();
@@ -356,8 +357,8 @@ impl<SM: StateMachine, E: Send + 'static> EntryApplier<SM, E> {
         let applied = self.machine.apply(entries);
         let outputs = applied.map_err(|source| StopReason::ApplyFailed { source: Arc::new(source) })?;
         assert_eq!(outputs.len(), entries.len(), "a state machine gives one output for each entry");
-        // Update the value, but notify only if there are receivers: a notification takes several locks even without
-        // any. A receiver that subscribes later reads the current value first.
+        // Publish the applied index, but notify only if there are receivers: a notification takes several locks even
+        // without any. A receiver that subscribes later reads the current value first.
         self.shared.applied.send_if_modified(|applied| {
             *applied = ApplyProgress::Running(last);
             self.shared.applied.receiver_count() > 0
@@ -457,8 +458,8 @@ impl<SM: StateMachine, E: Send + 'static> ApplyWorker for EntryApplier<SM, E> {
     }
 
     fn is_quick(&self, job: &StateMachineJob) -> bool {
-        // No job is quick during a background flush: the flush may lock the state at any time, and the loop must not
-        // wait for disk I/O.
+        // During a background flush, no job may run on the driver loop's thread: the flush may lock the state at any
+        // time, and the loop must not wait for disk I/O.
         self.flushing.as_ref().is_none_or(JoinHandle::is_finished)
             && matches!(job, StateMachineJob::Apply(ApplyRange { entries: Some(entries), .. }) if self.machine.is_quick(entries))
     }

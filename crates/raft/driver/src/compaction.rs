@@ -157,7 +157,7 @@ impl LogCompactionTracker {
     }
 
     /// Decides whether to start a compaction now. If it returns true, the caller must flush the state machine as the
-    /// first step. `wanted` is the index through which the gate wants the log compacted.
+    /// first step. `wanted` is the index through which the `AppendGate` wants the log compacted.
     pub(crate) fn wants_flush(&mut self, now: u64, reach: CompactionLimits, wanted: Option<LogIndex>) -> bool {
         let through = self.through(reach, wanted);
         if self.step != CompactionStep::Idle || through <= self.anchor {
@@ -187,8 +187,8 @@ impl LogCompactionTracker {
         (is_long && self.has_paused(now)).then_some(through)
     }
 
-    /// Returns the last entry to drop if the gate's suggestion to compact through `index` is due. Lagging members get
-    /// up to `ticks_max` to catch up first.
+    /// Returns the last entry to drop if the `AppendGate`'s suggestion to compact through `index` is due. Lagging
+    /// members get up to `ticks_max` to catch up first.
     pub(crate) fn suggested(&mut self, now: u64, reach: CompactionLimits, index: Option<LogIndex>) -> Option<LogIndex> {
         self.suggestion.take_if(|(oldest, _)| index.is_none() || *oldest <= self.anchor);
         let index = index?;
@@ -278,8 +278,8 @@ impl LogCompactionTracker {
             bytes = bytes.saturating_add(*marked);
             self.policy.bytes_kept < bytes
         };
-        // Skip the newest section: it is kept even if it exceeds `bytes_kept`, unless it would keep the log full
-        // (checked above).
+        // Find the newest log section that no longer fits in `bytes_kept`. The very newest section is skipped, and so
+        // kept even if it is too large, unless it exceeds half of the log's size limit (checked above).
         let by_bytes = self.marks.iter().rev().skip(1).find(too_old).map_or(LogIndex::ZERO, |(index, _)| *index);
         by_entries.max(by_bytes)
     }
@@ -327,7 +327,7 @@ const STEP_ENTRIES: u64 = 8_192;
 /// entries from a size limit.
 const ENTRY_BYTES_MIN: u64 = 128;
 
-/// The default limit on the bytes of unapplied entries, if the gate sets no log size limit. Twice the policy's
+/// The default limit on the bytes of unapplied entries, if the `AppendGate` sets no log size limit. Twice the policy's
 /// `bytes_max` applies instead if that is more.
 const UNAPPLIED_BYTES_MIN: u64 = 512 << 20;
 

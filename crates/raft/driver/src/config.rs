@@ -16,8 +16,8 @@ pub struct ReplicaOptions {
     pub recent_bytes_max: u64,
     /// Maximum number of durable entries cached in memory. Default 16,384.
     pub recent_entries_max: usize,
-    /// Maximum total body size of the appends that wait for the gate to admit them. An append beyond this limit is
-    /// dropped, and the leader sends it again. A single append always fits. Default 16 MiB.
+    /// Maximum total body size of the appends that wait for the `AppendGate` to admit them to the log. An append beyond
+    /// this limit is dropped, and the leader sends it again. A single append always fits. Default 16 MiB.
     pub held_bytes_max: u64,
     /// Maximum total body size of the unapplied entries queued in memory for the state machine. Further committed
     /// entries are read from the log when they are applied. Default 32 MiB.
@@ -27,10 +27,10 @@ pub struct ReplicaOptions {
 /// When the log is compacted, and how far.
 ///
 /// A compaction begins when the log exceeds `entries_max` or `bytes_max`, when `ticks_max` have passed since the last
-/// one, or when the [gate](crate::gate::AppendGate::compaction_wanted) asks for a compaction. Entries that every member
-/// holds are dropped. Of the entries that some member lacks, the newest are kept, so that a member needs no snapshot
-/// after a short absence. A member that lacks more gets a snapshot, and never makes the logs of the others grow. When
-/// the gate asks, no entries are kept for lagging members.
+/// one, or when the append [gate](crate::gate::AppendGate::compaction_wanted), which manages the entries' payloads,
+/// asks for a compaction. Entries that every member holds are dropped. Of the entries that some member lacks, the
+/// newest are kept, so that a member needs no snapshot after a short absence. A member that lacks more gets a snapshot,
+/// and never makes the logs of the others grow. When the gate asks, no entries are kept for lagging members.
 ///
 /// A gate can also [suggest](crate::gate::AppendGate::compaction_suggested) a compaction that waits for lagging members,
 /// or [prefer a short log](crate::gate::AppendGate::prefers_short_log).

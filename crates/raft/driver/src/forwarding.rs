@@ -64,8 +64,8 @@ const fn wire_reason(reason: DriverNotProposed) -> ProposalRejection {
         DriverNotProposed::Full | DriverNotProposed::Gate(GateRefusal::Later(_)) => ProposalRejection::Overloaded,
         DriverNotProposed::Gate(GateRefusal::NoSpace) => ProposalRejection::DiskFull,
         DriverNotProposed::ShuttingDown => ProposalRejection::Stopping,
-        // This includes an overwritten entry: it will never commit, so its commands may safely be proposed again at the
-        // current leader.
+        // Report all remaining cases as `NotLeader`, including a proposal whose entry was overwritten: that entry will
+        // never commit, so its commands may safely be proposed again at the current leader.
         _ => ProposalRejection::NotLeader,
     }
 }

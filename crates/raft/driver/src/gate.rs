@@ -1,4 +1,4 @@
-//! The append gate, which decides when an entry may enter the member's log.
+//! The append gate: the application's hook that decides when an entry may enter the member's log.
 //!
 //! *Payload first*: an entry enters a log only after the payloads that it references are durable on the member, so a
 //! member has the payloads of every entry in its log. The driver knows nothing of payloads: it asks an [`AppendGate`]
@@ -31,13 +31,14 @@ pub trait AppendGate: Send + 'static {
     /// Returns how many of `entries`, counted from the front, may enter the log now.
     ///
     /// The entries are contiguous, come from the current leader, and have bodies that match their metadata. The gate
-    /// takes a lease for each admitted entry. The driver offers the rest again when [`AppendGateUpdates::held`] asks it
-    /// to, and never puts other entries in front of them.
+    /// takes a lease for each admitted entry: it promises to keep the entry's payloads. The driver offers the rest
+    /// again when [`AppendGateUpdates::held`] asks it to, and never puts other entries in front of them.
     fn admit(&mut self, entries: &[Entry]) -> usize;
 
     /// Whether a proposal of this member may enter the log.
     ///
-    /// The gate takes a lease with [`ProposalAdmissionDecision::Enter`], or, for a waiting proposal, when it releases the proposal.
+    /// The gate takes a lease (a promise to keep the proposal's payloads) when it returns
+    /// [`ProposalAdmissionDecision::Enter`], or, for a proposal that it makes wait, when it releases the proposal.
     fn admit_proposal(&mut self, ticket: ProposalTicket, body: &Bytes) -> ProposalAdmissionDecision;
 
     /// Handles an [`Event`](Self::Event).
@@ -52,7 +53,8 @@ pub trait AppendGate: Send + 'static {
     /// The last entry that the gate doesn't need any more: the log may be compacted through this entry.
     fn compaction_floor(&self) -> LogIndex;
 
-    /// The entry through which the log must be compacted so that the gate can free space that it urgently needs.
+    /// The entry through which the log must be compacted so that the `AppendGate` can free payload storage space that
+    /// it urgently needs.
     ///
     /// The driver then compacts through that entry as soon as possible, however short the log is. `None` if the gate
     /// isn't short of space.
@@ -89,7 +91,7 @@ pub trait AppendGate: Send + 'static {
         None
     }
 
-    /// The maximum number of ticks that a follower's gate may delay a committed entry; unlimited by default.
+    /// The maximum number of ticks that a follower's `AppendGate` may delay a committed entry; unlimited by default.
     ///
     /// After this time a leader compacts its log through the entry, so that the follower is offered a snapshot.
     fn held_ticks_max(&self) -> Option<u64> {
@@ -123,9 +125,9 @@ pub trait AppendGate: Send + 'static {
         SnapshotSupport::Unknown
     }
 
-    /// Called before the driver loop handles a batch of events, if the loop runs on its own thread. The gate may
-    /// postpone waking other threads until [`end_turn`](Self::end_turn), so that they get the work of the whole batch
-    /// at once.
+    /// Called before the driver loop handles a batch of events, if the loop runs on its own thread. The `AppendGate`
+    /// may postpone waking other threads until [`end_turn`](Self::end_turn), so that they get the work of the whole
+    /// batch at once.
     #[doc(hidden)]
     fn begin_turn(&mut self) {}
 
@@ -141,12 +143,12 @@ pub trait AppendGate: Send + 'static {
 pub enum SnapshotSupport {
     /// The gate provides snapshots, and the application stores the membership configuration with its state.
     Provided,
-    /// The gate provides no snapshots, so the log keeps every entry that a member lacks, however long it grows. Under a
-    /// [`Driver`](crate::Driver) it also keeps all entries from the first membership change on, unless the state
-    /// machine [stores the configuration](crate::StateMachine::stored_membership).
+    /// The `AppendGate` provides no snapshots, so the log keeps every entry that a member lacks, however long it grows.
+    /// Under a [`Driver`](crate::Driver) it also keeps all entries from the first membership change on, unless the
+    /// state machine [stores the configuration](crate::StateMachine::stored_membership).
     Absent,
-    /// The gate doesn't say. The log is compacted as if snapshots were provided, and the driver warns if the log has a
-    /// membership change that the state machine isn't known to store.
+    /// The `AppendGate` doesn't declare whether it provides snapshots. The log is compacted as if snapshots were
+    /// provided, and the driver warns if the log has a membership change that the state machine isn't known to store.
     Unknown,
 }
 
@@ -212,8 +214,8 @@ pub enum LogEvent<'a> {
         entries: &'a [Entry],
     },
     /// The entries, waiting or admitted, won't enter the log after all: the leader changed, they are duplicates, or the
-    /// queue overflowed. Their leases in the *admitted* stage end. An entry that is already in the log keeps its lease
-    /// in the *appended* stage.
+    /// queue overflowed. The `AppendGate`'s leases on their payloads end for the *admitted* stage. An entry that is
+    /// already in the log keeps its lease in the *appended* stage.
     Dropped {
         /// The dropped entries, with consecutive indexes.
         entries: &'a [Entry],
@@ -223,14 +225,15 @@ pub enum LogEvent<'a> {
         /// The appended entries, with consecutive indexes.
         entries: &'a [Entry],
     },
-    /// The entry at `from` and all later entries were removed from the log. Their leases in the *appended* stage end,
-    /// but those in the *admitted* stage don't. Precedes the `Appended` event for the new entries.
+    /// The entry at `from` and all later entries were removed from the log. The `AppendGate`'s leases on their payloads
+    /// end for the *appended* stage, but not for the *admitted* stage. Precedes the `Appended` event for the new
+    /// entries.
     Truncated {
         /// The first removed entry.
         from: LogIndex,
     },
-    /// Every appended entry up to `through` is durable in the log. Their leases end: from now on, their payloads must
-    /// be kept because the log references them.
+    /// Every appended entry up to `through` is durable in the log. The `AppendGate`'s leases on their payloads end:
+    /// from now on, their payloads must be kept because the log references them.
     Persisted {
         /// The last durable entry.
         through: LogIndex,
@@ -246,16 +249,16 @@ pub enum LogEvent<'a> {
         through: LogIndex,
     },
     /// A log entry can't be read. Compaction can drop the entry only after a state machine flush that covers it, so the
-    /// gate shouldn't postpone that flush.
+    /// `AppendGate` shouldn't postpone that flush.
     Unreadable(LogIndex),
     /// The leader can't send the entries that the local log lacks. Get a snapshot, from any member, and report the
     /// snapshot with [`AppendGateUpdates::snapshot`]. Repeated with every heartbeat until the log covers the offer.
     SnapshotWanted(SnapshotOffer),
     /// A snapshot that the gate provided is no longer needed: the log covers it by now.
     SnapshotUnneeded(Position),
-    /// A snapshot that the gate provided is the state machine's durable state now: the replaced state and all entries
-    /// up to the snapshot's position don't need their payloads any more. Later entries were `Truncated` when the log
-    /// was reset.
+    /// A snapshot that the `AppendGate` provided is the state machine's durable state now: the replaced state and all
+    /// entries up to the snapshot's position don't need their payloads any more. Later entries were `Truncated` when
+    /// the log was reset.
     SnapshotInstalled(Position),
     /// An admitted proposal is in the log. Follows the `Appended` event for its entry, which takes over the proposal's
     /// lease.
@@ -265,8 +268,8 @@ pub enum LogEvent<'a> {
         /// The log position of the proposal's entry.
         position: Position,
     },
-    /// A proposal, admitted or waiting, didn't enter the log, or left the log before being written to disk: the lease
-    /// ends, and the proposal must not be released any more.
+    /// A proposal, admitted or waiting, didn't enter the log, or left the log before being written to disk: the
+    /// `AppendGate`'s lease on its payloads ends, and the gate must no longer release it into the log.
     ProposalRefused {
         /// The proposal's ticket.
         ticket: ProposalTicket,

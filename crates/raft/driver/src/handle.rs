@@ -251,7 +251,7 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         self.shared.applied.borrow().index()
     }
 
-    /// Sends an event to the gate.
+    /// Sends an event to the `AppendGate`.
     ///
     /// The queue has no limit for such events, so the sender must limit them. For data from peers, see
     /// [`gate_message`](Self::gate_message) and [`gate_payload`](Self::gate_payload).
@@ -280,14 +280,14 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         self.shared.inbox.wake();
     }
 
-    /// Sends a peer's message of `bytes` bytes to the gate.
+    /// Sends a peer's message of `bytes` bytes to the `AppendGate`.
     ///
     /// Never waits: when too many such messages wait already, the message is dropped, as by a network.
     pub fn gate_message(&self, event: G::Event, bytes: usize) -> SendOutcome {
         if self.shared.inbox.push_gate_message(event, bytes) { SendOutcome::Queued } else { SendOutcome::Dropped }
     }
 
-    /// Sends a peer's payload of `bytes` bytes to the gate, once the queue has capacity.
+    /// Sends a peer's payload of `bytes` bytes to the `AppendGate`, once the queue has capacity.
     ///
     /// To apply backpressure to the peer, don't read its next payload until this call returns.
     ///
@@ -417,8 +417,8 @@ impl<SM: StateMachine, G: AppendGate> DriverHandle<SM, G> {
         self.stopped()
     }
 
-    /// Stops the driver at once with [`StopReason::GateFailed`], for a gate whose storage has failed: a member that
-    /// can't keep payloads must not continue to lead.
+    /// Stops the driver at once with [`StopReason::GateFailed`], for an `AppendGate` whose storage has failed: a member
+    /// that can't keep payloads must not continue to lead.
     pub fn fail_gate(&self, source: Arc<dyn core::error::Error + Send + Sync>) {
         // The driver may have stopped already.
         let _ = self.shared.inbox.push(InboxItem::Failed(StopReason::GateFailed { source }));
@@ -581,7 +581,8 @@ impl<O, E> SharedDriverState<O, E> {
 type ProposalReceiver<O> = oneshot::Receiver<Result<CommittedProposal<O>, ProposeError>>;
 
 async fn outcome<O>(response: ProposalReceiver<O>) -> Result<CommittedProposal<O>, ProposeError> {
-    // Only a panic of the loop drops a responder without a response, and the panic may have come at any moment.
+    // If the loop drops the responder without a response, it has panicked. That may have happened before or after the
+    // entry was written, so the outcome is unknown.
     response.await.unwrap_or(Err(ProposeError::Unknown { reason: Unknown::Stopped }))
 }
 

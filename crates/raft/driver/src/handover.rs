@@ -43,7 +43,8 @@ impl LeadershipHandover {
         // If a voter was already asked in this term, it failed to take over, so start the search after it.
         let term = status.hard_state.term;
         let behind = self.last.filter(|last| last.term == term).map_or(status.id, |last| last.to);
-        // Pick the first eligible id greater than `behind`, wrapping around to the lowest id.
+        // Pick the eligible voter with the next id after `behind` (this leader, or the voter last asked), wrapping
+        // around to the lowest id.
         let to = status.successors(silence_max).into_iter().filter(able).min_by_key(|node| (*node <= behind, *node))?;
         self.last = Some(HandoverAttempt { tick, term, to });
         Some(to)

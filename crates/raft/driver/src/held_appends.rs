@@ -6,8 +6,8 @@ use blockraft_types::message::{AppendEntries, ReplicationStreamEpoch};
 use blockraft_types::{Entry, EntryMetadata, LogIndex, NodeId, Term};
 use bytes::Bytes;
 
-/// The appends that wait for the gate to admit them, all from one `AppendStream`. Invariants: the appends are
-/// contiguous, and each has at least one entry, so the queue is empty when no entry waits.
+/// The appends that wait for the `AppendGate` to admit them to the log, all from one `AppendStream`. Invariants: the
+/// appends are contiguous, and each has at least one entry, so the queue is empty when no entry waits.
 #[derive(Debug)]
 pub(crate) struct HeldAppends {
     stream: Option<AppendStream>,

@@ -22,8 +22,9 @@ use crate::stop::StopReason;
 /// The driver loop's input queue. Any thread may push; only the loop takes.
 ///
 /// Peers' messages are limited by number and bytes, and further messages are dropped. The same limits apply to data
-/// that peers send to the gate: further messages are dropped, and further payloads wait unread. Proposals are limited
-/// by their permits. All other items are responses to the loop's requests, or are limited by the number of callers.
+/// that peers send to the `AppendGate`: further messages are dropped, and further payloads wait unread. Proposals are
+/// limited by their permits. All other items are responses to the loop's requests, or are limited by the number of
+/// callers.
 #[derive(Debug)]
 pub(crate) struct Inbox<O, E> {
     waiting: Mutex<InboxQueue<O, E>>,
@@ -163,8 +164,8 @@ impl<O, E> Inbox<O, E> {
         true
     }
 
-    /// Queues a peer's payload for the gate as soon as the queue has capacity. Returns whether the loop is still
-    /// running.
+    /// Queues a peer's payload for the `AppendGate` as soon as the queue has capacity. Returns whether the loop is
+    /// still running.
     ///
     /// If the future is cancelled before the payload is queued, the payload is dropped.
     pub(crate) async fn push_gate_payload(&self, event: E, bytes: usize) -> bool {

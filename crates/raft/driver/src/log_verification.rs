@@ -11,8 +11,9 @@ use crate::effect::{LogReadId, RangeResult};
 #[derive(Debug, Default)]
 pub(crate) struct LogVerification {
     verification_state: Option<LogVerificationState>,
-    /// A digest conflict after which the local log was found intact. The member stops only if the leader repeats the
-    /// conflict: a leader with faulty memory fails to write its own log in the meantime, and stops itself.
+    /// An earlier digest conflict with the leader, after which the local log was verified and found intact. The member
+    /// stops only if the leader sends the conflicting digest again: if the cause was faulty memory on the leader, the
+    /// leader fails to write its own log in the meantime, and stops itself.
     suspected: Option<LogContradiction>,
 }
 

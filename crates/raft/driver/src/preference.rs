@@ -83,9 +83,9 @@ impl LeaderPreference {
     }
 
     /// Returns the first of `successors` with the highest priority above `least`, and the tick at which its probation
-    /// ends.
+    /// ends: the time for which it must stay healthy before it may take over.
     ///
-    /// A voter already qualifies when at most one initial probation period is left. So a leader waits for the best
+    /// A voter is already returned when at most one initial probation period is left. So a leader waits for the best
     /// voter instead of causing two transfers, but doesn't wait for a voter that keeps failing.
     pub(crate) fn best(
         &self,
@@ -148,6 +148,6 @@ impl LeaderPreference {
     }
 }
 
-/// The maximum number of times that the probation period doubles, from 3 to 384 seconds. Leading for less than the
-/// longest probation period counts as a failure.
+/// The maximum number of times that a voter's probation period doubles after failures as leader, from 3 to 384 seconds.
+/// Leading for less than the longest probation period counts as a failure.
 const DOUBLINGS_MAX: u32 = 7;

@@ -163,8 +163,8 @@ impl RaftConfig {
         let grown = |wait: u32| ticks(election * wait / usual.election_ticks_max, tick);
         config.unknown_after_ticks = grown(config.unknown_after_ticks);
         config.handover_ticks_max = grown(config.handover_ticks_max);
-        // Scale the number of ticks that a pause of the loop counts for, so that it stays a small part of the election
-        // timeout.
+        // Scale `ticks_per_pause_max`, the most ticks that are counted when the loop was suspended, so that it stays a
+        // small part of the election timeout.
         let pause = self.election_timeout_min * config.ticks_per_pause_max / usual.election_ticks_min;
         config.ticks_per_pause_max = ticks(pause, tick).min(config.ticks_per_pause_max * finer);
 

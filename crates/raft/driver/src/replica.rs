@@ -1,7 +1,8 @@
 //! One member of one group without I/O: events in, effects out.
 //!
-//! A replica holds the consensus core, the gate, the bodies that aren't durable yet, and all waiting requests. It reads
-//! no clock, starts no threads and never blocks, so that the simulator runs the same code as production.
+//! A replica holds the consensus core, the `AppendGate` (which delays entries until their payloads are durable), the
+//! entry bodies that aren't durable yet, and all waiting requests. It reads no clock, starts no threads and never
+//! blocks, so that the simulator runs the same code as production.
 
 mod entries;
 mod healing;
@@ -348,9 +349,9 @@ impl<G: AppendGate> Replica<G> {
         self.enter_held(admitted);
     }
 
-    /// Passes the first `admitted` entries of the first waiting append to the core. If none were admitted, the append
-    /// is passed without entries, as a probe: the core learns of the leader, and the leader learns that the logs agree
-    /// up to here.
+    /// Passes the first `admitted` entries of the first append that waits for the `AppendGate` to the core. If none
+    /// were admitted, the append is passed without entries, as a probe: the core learns of the leader, and the leader
+    /// learns that the logs agree up to here.
     fn enter_held(&mut self, admitted: usize) {
         let Some(from) = self.held.from() else { return };
         if let Some(HeldAppend { start, entries }) = self.held.admit(admitted) {
@@ -376,7 +377,7 @@ impl<G: AppendGate> Replica<G> {
     }
 
     /// Passes an append to the core, and caches the bodies of the entries that the core appended. `entries` have been
-    /// admitted by the gate, and `append` is their message without entries.
+    /// admitted by the `AppendGate`, and `append` is their message without entries.
     fn enter(&mut self, from: NodeId, mut append: AppendEntries, mut entries: Vec<Entry>) {
         if entries.is_empty() {
             return self.raft.step(Input::Message { from, message: Message::AppendEntries(append) });
@@ -387,13 +388,13 @@ impl<G: AppendGate> Replica<G> {
         let known = entries.iter().take_while(is_known).count();
         self.raft.step(Input::Message { from, message: Message::AppendEntries(append) });
         self.durable = self.raft.durable_index();
-        // Check every entry, not only the last: an earlier entry may differ although the last entry's position is in
-        // the log.
+        // Determine whether the core appended the new entries. Check every one: an earlier entry may differ although
+        // the last entry's position is in the log.
         let appended = entries.iter().skip(known).all(|entry| self.in_log(entry));
         self.keep(entries.drain(if appended { known } else { entries.len() }..));
         let refused = entries;
-        // Report the remaining entries to the gate as dropped, except duplicates of entries that are in the log but not
-        // yet passed on for writing: those keep their leases.
+        // Report the entries that weren't appended to the `AppendGate` as dropped, so that it releases their payloads.
+        // Skip duplicates of entries that are in the log but not yet passed on for writing: their payloads must stay.
         let pending: Vec<bool> =
             refused.iter().map(|entry| self.handed < entry.head.position.index && self.in_log(entry)).collect();
         let mut rest = refused.as_slice();
@@ -504,8 +505,9 @@ impl<G: AppendGate> Replica<G> {
             recovered,
             alarms,
         } = ready;
-        // Publish a new term before emitting the batch that lets a vote be sent: `FollowerReadState` requires a term
-        // that is no older than any vote sent.
+        // Publish a new term before emitting the persist batch after which a vote may be sent. A follower's read
+        // request (`FollowerReadState`) reports the published term, which must be no older than any vote that the
+        // follower has sent.
         if let Some(state) = state.take() {
             self.change_role(RoleStatus { role: state.role, term: state.term, leader: state.leader });
         }
@@ -520,7 +522,8 @@ impl<G: AppendGate> Replica<G> {
             if self.raft.term_at(proposal.first.index) == Some(proposal.first.term) {
                 self.accepted.insert(proposal.first.index, body);
             } else {
-                // Another leader's entry has replaced the proposal within one iteration of the loop.
+                // The core accepted the proposal, but another leader's entry replaced it within the same iteration of
+                // the loop. It will never be written, so tell the `AppendGate` to release its payloads.
                 self.gate.observe(LogEvent::ProposalRefused { ticket: proposal.ticket });
             }
             self.effects.push(Effect::Accepted { ticket: proposal.ticket, position: proposal.first });
@@ -531,8 +534,8 @@ impl<G: AppendGate> Replica<G> {
             self.refuse(proposal.ticket, ProposalRejection::by_core(proposal.reason));
         }
         self.sealed.extend(sealed.drain(..));
-        // Drop the oldest replies beyond the limit, since they pile up while the disk hangs. Peers repeat requests
-        // whose replies are lost.
+        // Limit the replies that wait for their persist batch by dropping the oldest, since they pile up while the disk
+        // hangs. Peers repeat requests whose replies are lost.
         let late = self.sealed.len().saturating_sub(SEALED_MAX);
         self.sealed.drain(..late);
         if let Some(persist) = persist.take() {

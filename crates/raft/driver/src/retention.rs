@@ -30,8 +30,8 @@ impl LogRetentionLimiter {
     /// configuration. `first` is the first such entry already in the log. Returns an alarm if that entry may be the
     /// only copy.
     pub(crate) fn watch_memberships(&mut self, first: Option<LogIndex>) -> Option<DriverAlarm> {
-        // No tracking is needed with snapshots: they include the configuration, so an application that provides them
-        // stores it.
+        // Configuration entries needn't be tracked if the application provides snapshots: a snapshot includes the
+        // configuration, so such an application stores it.
         self.watches_memberships = self.snapshots != SnapshotSupport::Provided;
         self.membership = first.filter(|_| self.watches_memberships);
         self.membership.map(|index| DriverAlarm::UnstoredMembership { index })

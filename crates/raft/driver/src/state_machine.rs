@@ -75,7 +75,8 @@ pub trait StateMachine: Send + 'static {
         1
     }
 
-    /// Replaces the state by the gate's snapshot at `anchor`, which is completely stored next to the current state.
+    /// Replaces the state by the snapshot at `anchor`, which the `AppendGate` has fetched and stored completely next to
+    /// the current state.
     ///
     /// The new state must be durable on return, since the log is reset to `anchor` then. A crash during the call must
     /// leave either the old or the new state intact. The default refuses; keep it if the gate never provides snapshots.

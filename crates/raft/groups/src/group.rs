@@ -53,8 +53,8 @@ impl Group {
         // Use the error level, so that any log filter that keeps one of the group's events also keeps this span.
         let span = error_span!(parent: None, "group", name);
         let spawn = |task| drop(tokio::spawn(Instrument::in_current_span(task)));
-        // Start on a separate task, so that the group stays locked even if the caller drops this future while another
-        // thread is still opening the directory.
+        // Start on a separate task, which owns the group's lock. The lock is then held until the start has finished,
+        // even if the caller drops this future while another thread is still opening the directory.
         let start = tokio::spawn(builder.transport(self).start_with(rand::make_rng(), spawn).instrument(span));
         let node = start.await.unwrap_or_else(|error| resume_unwind(error.into_panic()))?;
         if has_metrics {

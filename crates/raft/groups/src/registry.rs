@@ -51,7 +51,8 @@ impl GroupRegistry {
             TryLockError::WouldBlock => io::Error::other("a running host or member uses this directory"),
             TryLockError::Error(error) => error,
         })?;
-        // Sync first: a killed process may have left an unsynced rename, which a power cut could still undo.
+        // Sync the directory before reading the records from it: a killed process may have left an unsynced rename,
+        // which a power cut could still undo.
         sync_with_ancestors(&root)?;
         let mut records = BTreeMap::<String, GroupRecord>::new();
         let paths = fs::read_dir(&root)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;

@@ -69,7 +69,8 @@ impl HostState {
             let connections = &member.queues.connections;
             for (to, dial) in member.dials.iter_mut().filter(|(to, _)| connections.connected(**to).is_none()) {
                 let Some(link) = self.hosts.get(&dial.address).and_then(|host| self.links.get(host)) else { continue };
-                // A repeated dial to the same host reuses its channel id, so that even a very late reply is accepted.
+                // Forget the pending dial only if it went to a different host. A repeated dial to the same host reuses
+                // its channel id, so that even a very late reply is accepted.
                 dial.pending.take_if(|(host, _)| *host != link.window.host);
                 let (_, channel) = *dial.pending.get_or_insert_with(|| {
                     self.newest_channel = self.newest_channel.wrapping_add(1);
@@ -93,13 +94,14 @@ impl HostState {
         let is_known = self.hosts.iter().any(|(address, id)| *id == host && address.as_str() == from_address);
         let is_meant = to_address == self.own_address;
         let is_agreed = is_known && is_meant;
-        // Detect a connection to a possible copy of a host. A copy restored at another address dials the real hosts,
-        // and must not fence their members by reporting them as removed.
+        // The request names another address than this host's, and this host has dialled the sender, so this host may be
+        // a copy that was restored at another address. Such a copy dials the real hosts, and must not fence their
+        // members by reporting them as removed.
         let may_be_copy = !is_meant && self.dialled.contains(&host);
         let verdict = match self.members.get_mut(&group) {
             _ if may_be_copy => DialVerdict::OtherAddress,
-            // Report a removal even if the addresses or the member id don't match: after a forced recovery, only this
-            // reply stops the removed members from acknowledging writes.
+            // Tell a removed member of its removal even if its dial has the wrong addresses or the wrong member id:
+            // after a forced recovery, only this reply stops the removed members from acknowledging writes.
             Some(member) if (!is_agreed || member.own.node != to) && member.has_removed(from) => {
                 DialVerdict::Refused(PeerIdentity(member.own), IdentityRefusal::Removed)
             }
@@ -111,8 +113,8 @@ impl HostState {
                 Err(reason) => DialVerdict::Refused(PeerIdentity(member.own), reason),
                 Ok(()) => {
                     if member.open(link, channel, from, from.node).is_err() {
-                        // An earlier channel to this peer takes precedence, so reply with its id. If the dialling host
-                        // no longer has that channel, it responds by closing it.
+                        // The member already has a channel to this peer, which takes precedence, so reply with that
+                        // channel's id. If the dialling host no longer has that channel, it responds by closing it.
                         channel = member.queues.connections.route(from.node)?.channel;
                     }
                     DialVerdict::Accepted(PeerIdentity(member.own))
@@ -178,8 +180,9 @@ impl HostedMember {
             DialVerdict::NotRunning => Some("its host hasn't started this group, or has deleted it".to_owned()),
             DialVerdict::OtherMember(other) => Some(format!("its host runs member {other} of this group")),
             DialVerdict::Refused(PeerIdentity(by), reason) => {
-                // Report a removal only once the refusing host's address is confirmed. Skipping it for now is safe,
-                // since the next dial gets the same refusal.
+                // Act on a `Removed` refusal only once the refusing host's address is confirmed, because a copy of that
+                // host must not fence this member. Skipping it for now is safe, since the next dial gets the same
+                // refusal.
                 if reason != IdentityRefusal::Removed || link.confirm_address(dial.address.clone()) {
                     self.report_refusal(by, reason);
                 }

@@ -108,8 +108,8 @@ impl FlowControlState {
         let in_flight = self.sent - self.confirmed;
         let delivered = position - self.confirmed;
         self.confirmed = position;
-        // With the smallest window, take the measured round trip as the new baseline: a delay that persists then comes
-        // from the network path itself, whose latency may have grown.
+        // The baseline is normally the shortest round trip seen. With the smallest window, take the latest one instead:
+        // a delay that persists then comes from the network path itself, whose latency may have grown.
         let is_smallest = self.limit == LIMIT_MIN || in_flight < LIMIT_MIN / 2;
         self.base_round_trip = if is_smallest { round_trip } else { round_trip.min(self.base_round_trip) };
         // Over one round trip, the limit halves if there is queueing delay, and otherwise grows by a quarter. It grows

@@ -80,8 +80,9 @@ impl<K: Ord + Clone> Bootstrap<K> {
                 empty.insert(member.clone(), incarnation);
             }
         }
-        // Bootstrap only after two identical rounds, which prove that all volumes were empty at one moment. One round
-        // doesn't: its responses arrive at different times, and a volume may be formatted or wiped in between.
+        // Bootstrap only after two rounds of asking the members have returned identical responses, which proves that
+        // all volumes were empty at one moment. One round doesn't: its responses arrive at different times, and a
+        // volume may be formatted or wiped in between.
         if self.listed.first() == Some(&self.own) && before.as_ref() == Some(&empty) {
             return BootstrapDecision::Found(empty);
         }

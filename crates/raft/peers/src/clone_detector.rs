@@ -63,8 +63,8 @@ impl ClonedMemberDetector {
         self.lock().get(&peer.node).is_some_and(|starts| starts.front() == Some(&peer.boot))
     }
 
-    /// Records that the process `member` has raised its node's high-water mark, which supersedes other processes of
-    /// that node that were sent the lower mark.
+    /// Records that a message from the process `member` has raised the high-water mark (the highest term, vote and log
+    /// index seen) of its node. This supersedes other processes of that node that were sent the lower mark.
     ///
     /// After an ordinary restart, the old process can't supersede the new one: a transport delivers no frames from a
     /// connection that has been replaced.

@@ -47,8 +47,8 @@ pub async fn report_condition_with<SM: StateMachine, G: AppendGate>(
     }
 }
 
-/// Tells `to`, before an explicit leadership transfer, to keep the leadership regardless of priorities. If sent after
-/// the transfer, the report would be lost when this member stops right away.
+/// Tells `to`, the target of an explicit leadership transfer, to keep the leadership regardless of priorities. Call it
+/// before the transfer: a later message would be lost if this member stops right afterwards.
 pub(crate) fn announce_choice<SM: StateMachine, G: AppendGate>(requests: &PeerRequests<SM, G>, to: NodeId) {
     let shared = &requests.shared;
     if shared.driver.priorities_differ() {

@@ -149,15 +149,17 @@ impl AdmittedPeersTransport {
     /// Returns whether the peer is admitted.
     fn notify(&self, peer: Peer, greeting: u8) -> bool {
         let verdict = self.admit(peer);
-        // If this node may have dialled the removed peer, disconnect instead of reporting the removal. Only a peer that
-        // dialled has found this node at its configured address. Otherwise a recovered copy of a data directory could
-        // fence the real cluster from anywhere.
+        // If this node may have dialled the removed peer, disconnect instead of reporting the removal. Only a
+        // connection that the peer dialled proves that this node is at its configured address. Without that proof, a
+        // force-recovered copy of a data directory, running anywhere, could fence the real cluster's members by
+        // reporting them as removed.
         if verdict == Err(IdentityRefusal::Removed) && self.dialled.lock().remove(&peer.node) {
             self.inner.set_peer(peer.node, None);
             return false;
         }
-        // Send nothing while a newcomer must wait, or if another process of the node is now connected: that process
-        // would receive the verdict meant for `peer`.
+        // Send nothing if `peer` has just displaced another process of its node and must wait to see whether that one
+        // reconnects. Also send nothing if another process of the node is now connected: it would receive the verdict
+        // meant for `peer`.
         if verdict.is_ok() && self.must_wait(peer) || self.successor_of(peer).is_some() {
             return false;
         }
@@ -197,8 +199,9 @@ impl AdmittedPeersTransport {
         }
     }
 
-    /// Updates a recent takeover when `peer` connects. If `peer` is the displaced process and has reconnected after the
-    /// newcomer, asks the policy to check the newcomer.
+    /// Handles a connection of `peer` shortly after one process of its node (the newcomer) displaced another. If `peer`
+    /// is the displaced process and has reconnected after the newcomer, both are running, so this asks the policy to
+    /// check the newcomer.
     fn note_connection(&self, peer: Peer) {
         let (Some(policy), Some(takeover)) = (&self.policy, self.takeover(peer.node)) else { return };
         if peer == takeover.newcomer {
@@ -244,8 +247,9 @@ impl AdmittedPeersTransport {
             Incoming::Disconnected(node) => {
                 let was_shown = self.shows(*node);
                 let link = self.links.lock().remove(node);
-                // Record a takeover even if the disconnected process was admitted but hadn't completed its handshake:
-                // it still takes precedence over a newcomer.
+                // Remember the disconnected process, in case another process of its node has displaced it. That
+                // includes a process that was admitted but hadn't completed its handshake: it still takes precedence
+                // over a newcomer.
                 let had_claim =
                     |link: &GuardedConnection| was_shown || !self.must_wait(link.peer) && self.admit(link.peer).is_ok();
                 if let Some(link) = link.filter(|link| self.policy.is_some() && had_claim(link)) {

@@ -140,8 +140,8 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
                 return self.serve_forward(from.node, forward);
             }
             NodeMessage::ReadIndex(question) if question.group == self.shared.group => {
-                // The leader treats the follower's attached state like a heartbeat response. So ignore that state if
-                // the rollback guard currently blocks consensus messages from this follower.
+                // The follower's state in a read index request counts like a heartbeat response. So ignore that state
+                // if the rollback guard currently blocks consensus messages from this follower.
                 let state = state.filter(|_| self.shared.rollback_guard.may_talk(from.node));
                 return self.serve_read_index(from.node, question, state);
             }

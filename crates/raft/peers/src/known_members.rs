@@ -102,7 +102,8 @@ impl KnownMembers {
     /// so it must not exit while the fence is only in memory.
     fn store_fence(&self, removed_by: &BTreeSet<NodeId>) -> bool {
         let Some(fence) = self.fence.get() else { return true };
-        // Report the removals here too: the thread that received a refusal may not have passed it to the fence yet.
+        // Pass the reports of this node's removal to the fence, which persists them. The thread that received a report
+        // normally does that, but may not have done so yet.
         for by in removed_by {
             fence.report(*by);
         }
@@ -220,7 +221,8 @@ impl IdentityPolicy for KnownMembers {
 }
 
 /// Returns the initial membership for the [`KnownMembers`] of node `own`: the `applied` one, unless the log has a later
-/// one with this node as its only member, as after a forced recovery. Neither can be rolled back.
+/// one with this node as its only member, as after a forced recovery. Neither of the two can be undone by a log
+/// truncation.
 ///
 /// The caller must not dial the nodes that this membership has removed. They would regard a recovered copy of a data
 /// directory as a clone.

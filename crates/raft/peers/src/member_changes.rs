@@ -117,8 +117,8 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
                 }
                 Some(ChangeMembersResult::Refused(refusal)) => return Err(MemberChangeError::Refused(refusal)),
                 Some(ChangeMembersResult::Unknown) | None => {
-                    // Without a definite response, assume that the leader has begun the change, so that a later success
-                    // is reported as `Changed`.
+                    // Without a definite response from the leader, assume that it has begun the membership change, so
+                    // that a later success is reported as `Changed`.
                     outcome = MemberChangeOutcome::Changed;
                 }
             }

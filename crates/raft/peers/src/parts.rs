@@ -94,8 +94,8 @@ impl MultipartMessageTransfers {
         if length <= PART_BYTES {
             return self.transport.send(to, frame.into_contiguous());
         }
-        // Refuse the frame while an overflowed send queue is still draining. Otherwise retries could keep the queue
-        // full of incomplete frames.
+        // If the peer's send queue overflowed and is still draining, refuse the frame. Otherwise retries could keep the
+        // queue full of the parts of frames that never arrive in full.
         let size = match self.links.lock().entry(to).or_default() {
             link if link.is_draining() => return Err(SendError::QueueFull { peer: to }),
             link => (PART_BYTES << link.doublings).min(CONTROL_FRAME_BYTES_MAX as usize - HEADER_BYTES),
@@ -107,8 +107,8 @@ impl MultipartMessageTransfers {
         let sent = header
             .split(&frame, size)
             .try_for_each(|(offset, part)| self.transport.send(to, part).map_err(|error| (offset, error)));
-        // Don't record a failure due to a missing connection as an overflow: it says nothing about the capacity of the
-        // send queue.
+        // Record whether the parts fitted into the peer's send queue, unless the peer wasn't connected: that failure
+        // says nothing about the queue's capacity.
         if !matches!(sent, Err((_, SendError::NotConnected { .. }))) {
             self.links.lock().entry(to).or_default().record(sent.as_ref().err().map(|(offset, _)| *offset));
         }

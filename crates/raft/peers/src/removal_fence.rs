@@ -263,8 +263,8 @@ impl RemovalFence {
 
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long a refused peer counts as still running. That is several times the usual pause between two dials, but short,
-/// since the cluster counts as degraded for this long.
+/// How long a removed node counts as still running after this node last refused its connection. That is several times
+/// the usual pause between two dials, but short, since the cluster counts as degraded for this long.
 const REFUSAL_LIFETIME: Duration = Duration::from_secs(8);
 
 #[cfg(test)]

@@ -291,9 +291,8 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         let ticket = self.ticket();
         let mut permit = shared.read_indexes.wait((ticket.counter, leader));
         let question = ReadIndex { group: shared.group, ticket };
-        // Attach this node's term only if its driver is running: the leader treats the term like a heartbeat response,
-        // which a stopped driver wouldn't send. The rollback check needn't be repeated, since this node would know no
-        // leader if it hadn't passed.
+        // The leader treats a term in the request like a heartbeat response, so attach this node's term only if its
+        // driver is still running. No rollback check is needed here: a node knows a leader only after passing it.
         let is_running = pin!(shared.driver.stopped()).poll(&mut Context::from_waker(Waker::noop())).is_pending();
         let frame = if is_running {
             let term = shared.driver.roles().borrow().term;

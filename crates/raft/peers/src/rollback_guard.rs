@@ -207,13 +207,15 @@ impl RollbackGuard {
     }
 
     const fn ticket(&self) -> RemoteRequestId {
-        // Counter zero is reserved for the high-water mark request: all other requests count from one.
+        // Use counter 0, which is reserved for the high-water mark request, so that this id can't collide with that of
+        // another request: those count from 1.
         RemoteRequestId { incarnation: self.own.incarnation, boot: self.own.boot, counter: 0 }
     }
 }
 
-/// Whether `message` is a pre-vote request or its response. Neither makes a durable promise, and a node that runs on an
-/// old copy of its data directory may send both while it still awaits the only peer that could reveal the rollback.
+/// Whether `message` is a pre-vote request or its response. The clone detector ignores these: they make no durable
+/// promise, and a node that runs on an old copy of its data directory may send both while it still awaits the only peer
+/// that could reveal the rollback.
 const fn is_pre_vote(message: &Message) -> bool {
     matches!(
         message,

@@ -65,8 +65,8 @@ pub struct Forwarded {
 impl Forwarded {
     /// Sends the response, which may be lost. A node that was fenced meanwhile doesn't confirm a commit.
     pub fn respond(self, result: ForwardResult) {
-        // Stop omitting this batch's body from appends to the forwarding node: that node keeps its copy only until the
-        // response arrives.
+        // Until now, appends to the forwarding node could omit this batch's body, since that node has a copy. Stop
+        // omitting it, because the node discards its copy when the response arrives.
         drop(self.received);
         let is_withheld = matches!(result, ForwardResult::Committed { .. }) && self.fence.is_up();
         let result = if is_withheld { ForwardResult::Unknown } else { result };

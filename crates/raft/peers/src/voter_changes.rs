@@ -95,7 +95,8 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
         let first = memberships.borrow().membership.clone();
         let first_voters = if first.is_joint() { first.outgoing } else { first.voters };
         let mut deadline = Instant::now() + within;
-        // The log index of the configuration on which a request was based that the leader may have accepted.
+        // Set once the leader may have accepted one of our requests: the log index of the configuration on which that
+        // request was based.
         let mut begun_from = None;
         loop {
             let ActiveMembership { membership, index, membership_status } = memberships.borrow_and_update().clone();
@@ -108,8 +109,8 @@ impl<SM: StateMachine, G: AppendGate> PeerRequests<SM, G> {
                 if matches!(goal, RequestedVoters::Exactly(_)) && membership.voters != first_voters {
                     return Err(VoterChangeError::Conflict { voters: membership.voters.into_keys().collect() });
                 }
-                // The configuration has changed since our request may have been accepted. Don't repeat the request: it
-                // could undo a later change by another caller.
+                // The leader may have accepted our earlier request, and the configuration has changed since. Fail
+                // instead of repeating the request, which could undo a later change by another caller.
                 if begun_from.is_some_and(|from| from != index) {
                     return Err(VoterChangeError::Overtaken);
                 }

@@ -127,8 +127,8 @@ impl<'a, A: BlockApp> BlockAdoptionGuard<'a, A> {
     /// sequence number of the next delete.
     async fn start_mark(&self) -> Result<u64, Error> {
         let earlier = self.node.read(|app| mark(app.cid_blocks())).await?;
-        // Append a dummy adoption: it starts the recording of deletes, but adds no block, because mark 0 always voids
-        // an adoption.
+        // The group records its deletes from its first adoption on, so append a dummy one. It adds no block, because an
+        // adoption with delete mark 0 is always ignored.
         append(self.node, vec![CidCommand::adopt(Cid::default(), Some(0))]).await?;
         Ok(earlier)
     }
@@ -251,8 +251,9 @@ fn list_status<S: CidStore>(blocks: &CidBlocks<S>, cid: &Cid, start: u64) -> io:
     let list = tracker.list();
     let rules = list.rules();
     let related = list.related(&key)?;
-    // A store that is keyed by multihash lists all its files under raw CIDs, so a raw CID may stand for any codec. A
-    // CID with another codec is one that the caller explicitly wants to adopt.
+    // Only a raw CID can be a candidate for adoption by multihash: a store that is keyed by multihash lists all its
+    // files under raw CIDs, whatever their codec. A CID with another codec is one that the caller explicitly wants to
+    // adopt.
     let is_raw = cid.codec() == RAW;
     let is_deleted = !list.has(&key)? && list.rows.contains(KeySet::Deleted, &key)?;
     let is_overtaken = rules.recent_deletes.as_ref().is_some_and(|deletes| deletes.has_since(start, &key));
@@ -310,7 +311,8 @@ fn completion<S: CidStore>(blocks: &CidBlocks<S>) -> Option<io::Result<usize>> {
     if health.is_complete() {
         return Some(Ok(health.lost as usize));
     }
-    // Fail only if the read error is known to be unrepairable. Otherwise keep waiting, since a repair may still fix it.
+    // Blocks are still missing. Fail if the store has a read error that no repair can fix; otherwise return `None`, so
+    // that the caller keeps waiting.
     let is_stuck = blocks.0.tracker.read().is_unrepairable();
     read_error(blocks).filter(|_| is_stuck).map(Err)
 }

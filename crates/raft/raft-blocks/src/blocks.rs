@@ -53,7 +53,8 @@ impl Blocks {
         Self(DatabaseHandle(BlockStoreReplica::durable(store)))
     }
 
-    /// As [`durable`](Self::durable), with the block list in `table`, like [`CidBlocks::on_disk`](crate::CidBlocks::on_disk).
+    /// As [`durable`](Self::durable), with the replicated block list in `table`, like
+    /// [`CidBlocks::on_disk`](crate::CidBlocks::on_disk).
     ///
     /// # Errors
     /// The table failed, or contains data other than this block list.

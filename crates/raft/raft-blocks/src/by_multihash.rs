@@ -89,8 +89,9 @@ impl CidStore for ByMultihash {
         {
             return Ok(Some(block.bytes().clone()));
         }
-        // Fall back to a read that verifies the hash. If the checksum was wrong, this either makes the store record the
-        // block as damaged, or finds that only the checksum is damaged.
+        // The faster read, which checks only the store's checksum, is unsupported or returned no block, so read with
+        // hash verification. After a checksum mismatch, this either makes the store record the block as damaged, or
+        // finds that only the checksum is damaged.
         Ok(match self.store.get(multihash).await? {
             Lookup::Present(block) => Some(block.into_bytes()),
             Lookup::Absent | Lookup::Damaged => None,

@@ -42,7 +42,7 @@ impl<S: CidStore> CidBlocks<S> {
     /// at a restart, but not back.
     ///
     /// # Errors
-    /// The table failed, or contains data other than this block list.
+    /// The table failed, or contains data other than this replicated block list.
     pub fn on_disk(store: S, table: impl Table) -> io::Result<Self> {
         Ok(Self(DatabaseHandle(BlockStoreReplica::open(CidBackend(store), Arc::new(table))?)))
     }
@@ -360,8 +360,9 @@ impl<S: CidStore> BlockStoreBackend for CidBackend<S> {
         if before.unreadable.is_empty() {
             return Ok(before.unreadable);
         }
-        // Check the copies again: the put may have replaced the unreadable ones, or the read errors may have been
-        // transient. Report a copy with wrong bytes as unreadable too; the next repair attempt deletes it.
+        // Some copies were unreadable before the put, so check them again: the put may have replaced them, or the read
+        // errors may have been transient. Report a copy with wrong bytes as unreadable too; the next repair attempt
+        // deletes it.
         let BlockCopyInspection { damaged, mut unreadable } = self.inspect(blocks).await;
         unreadable.extend(damaged.into_iter().map(|index| (index, io::Error::other("the store kept a damaged copy"))));
         Ok(unreadable)

@@ -44,8 +44,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         }
     }
 
-    /// Whether `block` may remain a slice of a larger buffer instead of being copied. True only for large blocks and a
-    /// durable store, since a store that retains the slice keeps the entire buffer in memory.
+    /// Whether `block` may remain a slice of the buffer that it was decoded from, instead of being copied. True only
+    /// for large blocks and a durable store, since a store that retains the slice keeps the entire buffer in memory.
     fn may_share(&self, block: &[u8]) -> bool {
         self.is_durable && block.len() >= SHARED_BYTES_MIN
     }

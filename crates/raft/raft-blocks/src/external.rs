@@ -129,8 +129,8 @@ impl<B: BlockStoreBackend> ExternalCommands<B::Command> for ExternalBlocks<B> {
     }
 
     fn check(&self, command: &B::Command) -> io::Result<()> {
-        // If the replica is gone, the member has stopped. Skip the check: the member refuses the command with its own
-        // error.
+        // Check the command against the store, unless the replica has been dropped. In that case the member has
+        // stopped, and refuses the command with its own error.
         self.replica.upgrade().map_or(Ok(()), |replica| replica.store.check(command))
     }
 

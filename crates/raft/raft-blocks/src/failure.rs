@@ -7,8 +7,8 @@ use blockraft_raft::{Error, ErrorKind};
 
 use crate::backend::with_causes;
 
-/// Converts an error of the block list's table into a member error. Damage, which a table reports as
-/// [`io::ErrorKind::InvalidData`], becomes `DataLost`.
+/// Converts an error of the table that stores the replicated block list into a member error. Damage, which a table
+/// reports as [`io::ErrorKind::InvalidData`], becomes `DataLost`.
 pub(crate) fn list_failed(error: &(dyn StdError + 'static)) -> Error {
     let mut causes = core::iter::successors(Some(error), |cause| (*cause).source());
     let is_damage = causes.any(|cause| cause.downcast_ref().map(io::Error::kind) == Some(io::ErrorKind::InvalidData));

@@ -24,8 +24,8 @@ pub(crate) enum Holder {
     Logic,
 }
 
-/// The holds on one key of the block list: the references that keep the block from being deleted. The key is removed
-/// from the list when its last hold is released.
+/// The holds on one key of the replicated block list: the references that keep the block from being deleted. The key is
+/// removed from the list when its last hold is released.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Holds {
     /// `BlockNode` has put or adopted exactly this key.

@@ -62,8 +62,9 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
             warn!("block_store_not_recognised");
             self.change_record(OwnershipRecord::note_unrecognised_store)?;
         } else if self.tracker.read().record().label != label {
-            // The label differs, which is harmless for this member, since its snapshots contain the blocks. But the
-            // store's other files may belong to someone else, so protect them from `delete_untracked`.
+            // The store's label isn't the recorded one. This member can still use the store, since its snapshots
+            // contain the blocks. But the store's other files may belong to someone else, so protect them from
+            // `delete_untracked`.
             self.change_record(|record| record.may_delete_untracked = false)?;
         }
         Ok(())
@@ -100,8 +101,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         }
         let found = self.wait(self.store.has_many(&parse_all::<B>(&sample)?));
         if sample.is_empty() && self.wait(self.store.has_any()) == Some(true) {
-            // Protect the store's files from `delete_untracked`: with no block to sample, nothing proves that this is
-            // the same store for which deleting them was allowed.
+            // The store has files, but there is no listed block to identify it by. So it may not be the store in which
+            // `delete_untracked` was allowed to delete files: withdraw that permission.
             self.change_record(|record| record.may_delete_untracked = false)?;
         }
         if sample.is_empty() || found.is_ok_and(|found| found.contains(&true)) {
@@ -113,7 +114,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// Whether the store still has the ownership label that this member expects. It may not, since a volume can be
     /// unmounted while the member runs.
     pub(crate) fn still_has_label(&self) -> bool {
-        // If the lock is taken, the label may be being rewritten, so it can't be confirmed now.
+        // Return false if the `recording` lock is taken: another thread may be rewriting the label, so it can't be
+        // confirmed now.
         let Some(recording) = self.recording.try_read() else { return false };
         let Some(expected) = self.tracker.read().expected_label() else { return true };
         let Some(Ok(label)) = self.wait_for_read(self.store.owner()) else { return false };
@@ -141,8 +143,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         let Some(member) = self.member.get() else { return Ok(()) };
         let mut record = self.tracker.read().record().clone();
         if self.is_durable {
-            // Use `write`, which makes a failure permanent: like any other write, setting the label may report the
-            // error of an earlier failed sync.
+            // Set the label through `write`, so that a failure also fails all later writes: the store may be reporting
+            // an earlier failed sync, which means lost data.
             match self.write(self.store.set_owner(&record.next_label(member)), true) {
                 Err(error) if is_refusal(&error) => warn!(%error, "block_store_not_labelled"),
                 labelled => labelled?,

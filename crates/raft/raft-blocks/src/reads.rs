@@ -128,8 +128,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         }
     }
 
-    /// If the read `result` is an error, waits for a repair and reads again, up to `REPAIRS_MAX` times. One failed read
-    /// doesn't prove damage, since a delete and a put may have raced with it.
+    /// If the read `result` is an error, waits for a repair and reads again, up to `REPAIRS_MAX` times. It retries
+    /// because one failed read doesn't prove damage: a delete and a put of the block may have raced with it.
     async fn recover(&self, key: &Key, mut result: io::Result<B::Block>) -> io::Result<Option<B::Block>> {
         for _ in 0..REPAIRS_MAX {
             let Err(error) = result else { break };

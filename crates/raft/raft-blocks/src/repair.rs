@@ -134,8 +134,8 @@ impl<B: BlockStoreBackend> RepairRunner<B> {
             self.replica.spawn(BlockStoreReplica::flush).await?;
         }
         if keys.iter().any(|key| self.is_unserved(key)) {
-            // Catch up with the log before failing the waiting reads: the peers may lack the block because they have
-            // already applied its delete.
+            // Reads are waiting for blocks that no peer supplied. Catch up with the log before failing those reads: the
+            // peers may lack a block because they have already applied its delete.
             let _caught_up_or_late = timeout(CATCH_UP_TIMEOUT, self.peers.caught_up()).await;
         }
         self.replica.tracker.write().end_repair(&keys, inquiry)

@@ -87,8 +87,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         })
     }
 
-    /// Whether the block `key` is replicated. If the block list can't be read, the member stops, and discards the
-    /// result of this call and of [`list`](Self::list).
+    /// Whether the block `key` is replicated. If the replicated block list can't be read, the member stops, and
+    /// discards the result of this call and of [`list`](Self::list).
     pub(crate) fn has(&self, key: &Key) -> bool {
         self.tracker.read().list().find(key).is_ok_and(|listed| listed.is_some())
     }

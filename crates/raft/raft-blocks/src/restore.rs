@@ -80,8 +80,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
             self.limit_rows()
         };
         let page = |first: &[u8], limit| self.tracker.read().list().rows.pairs(map, first, limit);
-        // The map can be changed during this scan of its old pairs: the scan stays ahead of the changes, so it never
-        // sees a newly inserted key.
+        // Merge the snapshot's sorted pairs with a scan of the map's old pairs. Changing the map meanwhile is safe: the
+        // scan stays ahead of the changes, so it never sees a newly inserted key.
         let mut old = scan(Vec::new(), page).fuse().peekable();
         for entry in new {
             let (key, value) = entry?;
@@ -102,8 +102,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
             self.tracker.write().drop_key(&key?)?;
             self.limit_rows()
         };
-        // The list can be changed during this scan of its old keys: the scan stays ahead of the changes, so it never
-        // sees a newly inserted key.
+        // Merge the snapshot's sorted keys with a scan of the list's old keys. Changing the list meanwhile is safe: the
+        // scan stays ahead of the changes, so it never sees a newly inserted key.
         let mut old = self.keys(KeySet::Listed, None).fuse().peekable();
         for key in new {
             let key = key?;

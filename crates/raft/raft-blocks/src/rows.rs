@@ -181,7 +181,8 @@ impl FrozenRowLayers {
             let header = postcard::to_vec(&TableHeader { version, ..layer.header.clone() });
             changes.push(change(HEADER.to_vec(), Some(header.map_err(io::Error::other)?)));
         }
-        // The sort is stable, so the newest change of a row comes last.
+        // Keep only the newest change of each row. The sort is stable, so that change comes last among those of its
+        // row.
         changes.sort_by(|one, other| row_of(one).cmp(row_of(other)));
         changes.dedup_by(|newer, older| {
             let is_same_row = row_of(newer) == row_of(older);
@@ -272,7 +273,8 @@ impl BufferedRowTable {
         let count = self.counts.entry(set).or_default();
         let keys = self.recent.sets.entry(set).or_default();
         *count = if is_present { count.saturating_add(1) } else { count.saturating_sub(1) };
-        // If the current buffer already has a change for this key, it is the opposite one, so the two cancel out.
+        // Record the insertion or removal in the current write buffer. If the buffer already has a change for this key,
+        // it is the opposite one, so the two cancel out.
         if keys.remove(&key).is_none() {
             keys.insert(key, is_present);
         }
@@ -419,7 +421,8 @@ impl BufferedRowTable {
     /// Drops the sealed buffers that have been written to the table.
     pub(crate) fn forget(&mut self, written: &FrozenRowLayers) {
         self.sealed.drain(..written.layers.len().min(self.sealed.len()));
-        // Reset the cached ranges of removed keys at each save, so that they never outnumber the unsaved changes.
+        // Clear the cache of key ranges that contain only removed rows. Doing so at each save keeps the cache no larger
+        // than the unsaved changes.
         self.gaps = RowGaps::default();
         self.check_space();
     }

@@ -110,8 +110,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         let is_in_memory = !self.tracker.read().list().rows.has_table();
         let frozen = (self.is_durable && is_in_memory).then(|| FrozenBlockList::new(self, false))?;
         let mark = self.tracker.read().pending_mark();
-        // A concurrent removal or repair may take keys out of these two sets. That is safe, because the flush below
-        // makes its writes durable before the snapshot is written.
+        // The sets of deleted and missing keys aren't frozen, so a concurrent removal or repair may take keys out of
+        // them. That is safe: the flush below makes that removal or repair durable before the snapshot is written.
         let deleted = self.keys(KeySet::Deleted, None).collect::<io::Result<Vec<Key>>>();
         let missing = self.keys(KeySet::Missing, None).collect::<io::Result<Vec<Key>>>();
         Some(Snapshot::of_bytes(move |out| {
@@ -175,8 +175,8 @@ impl<B: BlockStoreBackend> FrozenBlockList<B> {
             written += keys.len() as u64;
             Snapshot::of_items(keys).write_to(out)?;
         }
-        // The application's entries have no count to check, but only a table failure can have truncated them, so check
-        // for that.
+        // A failed table read can cut a scan short without an error. The key count below reveals that for the blocks,
+        // but the application's entries have no count, so check the table for a failure.
         self.replica.tracker.read().list().rows.check()?;
         self.check_count(written)
     }
@@ -201,8 +201,9 @@ impl<B: BlockStoreBackend> FrozenBlockList<B> {
                         B::delete_command(B::parse(key)?)
                     }
                     (Err(error), _) => {
-                        // A member without threads can't wait for a repair here. So read all remaining blocks, which
-                        // queues every damaged one for repair before the next snapshot attempt.
+                        // This block is unreadable, and a member without worker threads can't wait for its repair, so
+                        // the snapshot fails. First read all remaining blocks, which queues every damaged one for
+                        // repair before the next attempt.
                         if replica.thread_timeout().is_none() && replica.tracker.read().has_task() {
                             let later = unread.cloned().chain(pages.map_while(Result::ok).flatten());
                             later.for_each(|key| drop(replica.read_blocking(&key)));

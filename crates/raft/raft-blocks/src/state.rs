@@ -135,7 +135,8 @@ impl<L: StateLogic, S: CidStore> BlocksWithState<L, S> {
     pub fn holders(&self, cid: &Cid) -> Option<BlockHolders> {
         let tracker = self.blocks.0.tracker.read();
         let list = tracker.list();
-        // Discarding the error is safe: if the block list can't be read, the member stops and discards this result.
+        // Discarding the error is safe: if the replicated block list can't be read, the member stops and discards this
+        // result.
         let is_held = |holder| list.is_held(&key(cid), holder).ok();
         list.rules().holds?;
         Some(BlockHolders { logic: is_held(Holder::Logic)?, block_node: is_held(Holder::BlockNode)? })

@@ -178,8 +178,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         }
     }
 
-    /// Gives up on a store that hangs: fails all further writes, and closes the block list's table. The hanging call
-    /// then keeps only the store open.
+    /// Gives up on a store that hangs: fails all further writes, and closes the table of the replicated block list. The
+    /// hanging call then keeps only the store open.
     fn give_up(&self) {
         if !self.threads.is_given_up.swap(true, Ordering::Relaxed) {
             warn!("block_store_hangs");

@@ -34,7 +34,8 @@ pub(crate) async fn watch<B: BlockStoreBackend>(replica: Arc<BlockStoreReplica<B
             Ok(has_unsaved_rows) => has_unsaved_rows,
             Err(error) => return error,
         };
-        // Save the state while the volume is full: removed entries free no space until the removal is saved.
+        // While the volume is full, save any buffered changes right away: removed rows free no space until their
+        // removal is written to the table.
         if gauge.is_full()
             && has_unsaved_rows
             && let Err(error) = peers.save_state().await
@@ -45,8 +46,8 @@ pub(crate) async fn watch<B: BlockStoreBackend>(replica: Arc<BlockStoreReplica<B
     }
 }
 
-/// Measures the volume's free space, and updates its full status. Returns whether the block list has unsaved changes in
-/// its current write buffer.
+/// Measures the volume's free space, and updates its full status. Returns whether the replicated block list has unsaved
+/// changes in its current write buffer.
 fn measure<B: BlockStoreBackend>(replica: &BlockStoreReplica<B>) -> bool {
     let measure = replica.tracker.read().list().rows.measurer();
     measure();

@@ -140,8 +140,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         deleted
     }
 
-    /// Makes all earlier writes to the store durable, and then writes the block list's sealed changes to the table. The
-    /// caller must not hold the `writes` lock.
+    /// Makes all earlier writes to the store durable, and then writes the replicated block list's sealed changes to the
+    /// table. The caller must not hold the `writes` lock.
     pub(crate) fn flush(&self) -> io::Result<()> {
         let _one_at_a_time = self.flushing.lock();
         let mut tried = 0;

@@ -32,8 +32,8 @@ impl<A: App> RunningMember<A> {
                      empty storage as {} or higher",
                     membership.next_id().max(NodeId(node.0.saturating_add(1)))
                 ))),
-            // A failed probe is an error only for a member that is connected. One that is down may start at this
-            // address later, and a new one may be reachable only from other members.
+            // Nothing responded at `address`. That is an error only for an existing member that is connected: one that
+            // is down may start at this address later, and a new one may be reachable only from other members.
             PeerProbeOutcome::Failed(cause) if membership.incarnation(node).is_some() && self.is_connected(node) => {
                 Err(ErrorKind::Unavailable.saying(format_args!(
                     "member {node} is running, but can't be reached at {address} ({cause}), so it keeps its address: \

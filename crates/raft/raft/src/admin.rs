@@ -116,7 +116,8 @@ impl<A: App> LeaderTransfer<'_, A> {
         if peer.last_applied.is_some_and(|applied| applied < self.goal) {
             return true;
         }
-        // Pass `u32::MAX` to disable the check for a silent peer, which `PeerHealth::connected` already covers.
+        // The last argument is how long the peer may have been silent. `u32::MAX` disables that check, which
+        // `PeerHealth::connected` already covers.
         peer.match_index.is_some()
             && self.running.driver.status().core.check_successor(peer.id, self.goal, u32::MAX).is_err()
     }

@@ -79,9 +79,9 @@ impl WriteAdmissionControl {
     pub(crate) fn new(request_timeout: Duration) -> Self {
         Self {
             request_timeout,
-            // The estimator's memory is one request timeout, which is twice the admission window. With only one window,
-            // a member would overestimate its share of the commands just after its own batch, which is when it sends
-            // the next batch.
+            // The cost estimator averages over one request timeout, which is twice the admission window. Averaging over
+            // only one window, a member would overestimate its share of the group's commands just after its own batch,
+            // which is when it sends the next one.
             estimator: ApplyCostEstimator::new(request_timeout),
             backlog: ApplyBacklogTracker::new(request_timeout),
             ahead: VecDeque::new(),
@@ -125,10 +125,11 @@ impl WriteAdmissionControl {
         // what the majority has applied, so allow for that delay.
         let is_ahead = own_cost.per_command.mul_f64(1.0 + COST_NOISE) < per_command;
         let report_delay = if is_ahead { sample_interval(self.request_timeout) } else { Duration::ZERO };
-        // A second batch keeps the group busy while the first is in transit. But use only one batch if the fixed cost
-        // exceeds an eighth of a batch's time, and other members' batches fill the transit time or leave a gap that is
-        // shorter than that cost. The gap is compared with the majority's fixed cost, since one pause of this member
-        // can look like a fixed cost while its batches have similar sizes.
+        // Decide how many batches to keep in flight. A second one keeps the group busy while the first is in transit,
+        // but costs another apply call. So use only one if the fixed cost of an apply call exceeds an eighth of a
+        // batch's time, and other members' batches fill the transit time or leave a gap that is shorter than that cost.
+        // The gap is compared with the majority's fixed cost, since one pause of this member can look like a fixed cost
+        // while its batches have similar sizes.
         let has_others = share < 0.5;
         let others_work = self.request_timeout.mul_f64(WINDOW * self.estimator.others_share(per_command, now));
         let is_gap_short = self.travel + report_delay < others_work + self.backlog.majority_cost().fixed;
@@ -143,8 +144,8 @@ impl WriteAdmissionControl {
             queued,
             batches,
             batch: commands.div_ceil(batches).min(tried),
-            // Until the fixed cost of an apply call is known, allow two client requests per batch: only batches of
-            // different sizes reveal that cost.
+            // Until the fixed cost of an apply call is known, let a batch take two client requests even if they exceed
+            // its size limit: that cost can be estimated only from batches of different sizes.
             calls_min: if self.estimator.knows_fixed_cost() { 1 } else { 2 },
             is_closed: is_behind || self.is_staggering || !has_slot,
             has_others,
@@ -203,8 +204,8 @@ impl WriteAdmissionControl {
         let commands = window.used.max(window.commands.min(window.used + window.queued.min(window.batch)));
         let work = window.per_command.saturating_mul(commands.try_into().unwrap_or(u32::MAX));
         let needed = latency.mul_f64(LATENCY_MARGIN).max(work.min(self.request_timeout).mul_f64(WORK_MARGIN));
-        // If this member's own apply backlog is close to its limit, require so much remaining time that only newly
-        // submitted commands are sent.
+        // If this member lags far behind in applying entries, replies to older queued commands would come too late. So
+        // require so much time before a command's timeout that only newly submitted commands are sent.
         let own_work = self.backlog.own_work().min(self.request_timeout.mul_f64(OWN_BACKLOG_MAX));
         let behind = own_work.mul_f64(LATENCY_MARGIN);
         let is_behind = self.request_timeout.mul_f64(WINDOW) < own_work;
@@ -298,8 +299,9 @@ impl WriteAdmissionWindow {
     /// sent alone.
     pub(crate) fn admits(&self, commands: usize) -> bool {
         // Wait until the window has space for nearly a full batch, so that batches don't split into ever smaller ones.
-        // The slack allows for the other batch having exceeded its size by most of a request, and for an eighth of
-        // noise in the cost estimate. A window of odd size needs a slack of at least one.
+        // `slack` is how many commands short of a full batch that space may be: the batch already in flight may have
+        // exceeded its size by most of a request, and the cost estimate may be off by an eighth. A window of odd size
+        // needs a slack of at least one.
         let excess = if self.batches > 1 { commands.saturating_sub(1) } else { 0 };
         let slack = self.batch.div_ceil(8) + excess;
         let wanted = commands.max(self.queued.min(self.batch.saturating_sub(slack)));
@@ -310,8 +312,9 @@ impl WriteAdmissionWindow {
     /// request of `next` commands.
     pub(crate) fn takes(&self, calls: usize, commands: usize, next: usize) -> bool {
         let total = self.used + commands + next;
-        // If this is the sole writer's only batch, let it exceed the batch size only if the window still has space for
-        // another such request. Otherwise no second batch could start, and the group would idle.
+        // If no other member writes and no batch is in flight, let the next request take this batch beyond its size
+        // limit only if the window still has space for another such request. Otherwise no second batch could start, and
+        // the group would idle.
         let is_alone = self.used == 0 && !self.has_others;
         let spare = if is_alone && self.batch < commands + next { next } else { 0 };
         calls < self.calls_min || commands < self.batch && total + spare <= self.commands

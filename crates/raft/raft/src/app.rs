@@ -144,8 +144,9 @@ pub trait App: Send + Sync + 'static {
 
     /// The database that holds the state, if the state is durable by itself. Snapshots then serve only other members.
     ///
-    /// It must hold the whole state, since a restart continues from its position. The database of a block list holds nothing of a
-    /// wrapper's state: keep that state with `CidBlocks::with_state` instead.
+    /// It must hold the whole state, since a restart continues from its position. The database of a replicated block
+    /// store holds only its list of blocks, so an `App` that wraps such a store can't add state of its own: use
+    /// `CidBlocks::with_state` instead.
     fn database(&mut self) -> Option<&mut dyn Database> {
         None
     }

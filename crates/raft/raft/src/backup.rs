@@ -56,8 +56,8 @@ impl<A: App> RaftNode<A> {
         self.back_up(path.into(), BackupScope::All).await
     }
 
-    /// As [`backup`](Self::backup), but omits the block data of a durable block store: the file has only the block list
-    /// and the rest of the state.
+    /// As [`backup`](Self::backup), but omits the block data of a durable block store: the file has only the replicated
+    /// block list and the rest of the state.
     ///
     /// The blocks are in this member's store when the call returns: copy that store next. To restore, start a member on the copy with
     /// [`bootstrap_from`](crate::Builder::bootstrap_from) and `take_over_store`. It verifies each listed block, and reports
@@ -86,8 +86,8 @@ impl<A: App> RaftNode<A> {
         let write = move |_: &dyn FileStore| {
             destination.check()?;
             let (applied, snapshot) = freeze(&running.state, &destination)?;
-            // Read the group version after freezing the state, which may contain commands of a version that was reached
-            // just now.
+            // Read the group version for the backup only after freezing the state. If the version has just risen, the
+            // state may already contain commands that need the new one.
             let version = running.health.versions.heard();
             let written = destination.write(&applied, version, snapshot, &schema).and_then(|()| {
                 // Don't publish the backup if the member is stopping: that closes the snapshot's data sources, which an

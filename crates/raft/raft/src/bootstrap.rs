@@ -140,8 +140,8 @@ impl BootstrapTask<'_> {
                 }
                 Some(Message::Answer { round, answer: response }) if round == number => {
                     awaited.remove(&from.node);
-                    // End the poll early only if the member's type schema has arrived too. It comes in a separate
-                    // message, which may be lost.
+                    // A response from a running member ends the poll early, but only if that member's type schema has
+                    // arrived too. The schema comes in a separate message, which may be lost.
                     if matches!(response, InquiryResponse::Member { .. }) && !self.schema.awaits_types(from.node) {
                         return Ok([(from.node, (from.incarnation, response, announced))].into());
                     }

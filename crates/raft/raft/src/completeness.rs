@@ -60,7 +60,8 @@ impl<A: App> RunningMember<A> {
             if has_majority && holders.promoted.iter().all(|id| !lacking.contains_key(id)) {
                 return Ok(());
             }
-            // A lagging learner always counts as making progress, because its applied index doesn't advance while it
+            // Compare each incomplete member's report with its previous one to detect progress. A lagging learner that
+            // is to be promoted always counts as progressing, because its applied index doesn't advance while it
             // receives a snapshot.
             let is_progress = |(id, now): (&NodeId, &IncompleteMemberReason)| match (earlier.get(id), now) {
                 (_, IncompleteMemberReason::Behind(_)) if holders.promoted.contains(id) => true,

@@ -41,7 +41,7 @@ pub enum ErrorKind {
     Failed,
     /// The member's data is lost, damaged, rolled back, or in use twice. Replace it by a member with a new id.
     ///
-    /// That covers its log, snapshot, identity and block list. A damaged block is repaired instead.
+    /// That covers its log, snapshot, identity and replicated block list. A damaged block is repaired instead.
     DataLost,
     /// The member was removed from its group.
     Removed,

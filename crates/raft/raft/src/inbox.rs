@@ -81,8 +81,8 @@ impl<A: App> Inbox<A> {
         match message {
             Message::Inquiry { round } => self.respond(from, round, protocol),
             Message::Waiting { app_version } => self.note_newcomer(from, Version { app: app_version, protocol }),
-            // Send no snapshot to a member whose protocol version is older than the group's: it would let that
-            // downgraded member skip the entries that it can't read.
+            // Ignore a snapshot request from a member whose protocol version is older than the group's. It was
+            // downgraded, and a snapshot would let it skip the log entries that it can't read.
             Message::Fetch(_) | Message::FetchList(_) if self.running.health.versions.has_passed(protocol) => {}
             Message::Fetch(fetch) => self.export(from.node, fetch, false),
             Message::FetchList(fetch) => self.export(from.node, fetch, true),

@@ -98,8 +98,8 @@ impl LogSizeLimit {
         let mut inputs = self.inputs.lock();
         change(&mut inputs);
         let snapshot = inputs.exported.values().copied().fold(inputs.stored, u64::max);
-        // After a snapshot transfer, lower the limit only as the log shrinks, so that no write has to wait for that
-        // compaction.
+        // The limit is raised during a snapshot transfer. Afterwards, lower it only as the log shrinks, so that writes
+        // don't have to wait for the log to be compacted.
         let remaining = self.bytes().min(inputs.log_bytes.saturating_mul(2));
         let wanted = self.configured.saturating_add(snapshot.saturating_mul(2)).max(remaining);
         let fitting = inputs.space.map_or(u64::MAX, |space| (space / SPACE_SHARE).max(FITTING_BYTES_MIN));

@@ -103,7 +103,8 @@ fn restore<A: App>(
     let is_needed = external.map(|data| data.store().report()).is_some_and(|it| it.health.is_full || !it.is_recognised);
     match app.local_snapshot().map(|local| schema.write_snapshot(files, &applied, local)) {
         Some(Err(error)) if is_needed => return Err(error),
-        // The existing snapshot file remains valid. At worst it is a full snapshot, which takes more space.
+        // Otherwise a failure to write the local snapshot is harmless: the snapshot file that was just restored remains
+        // valid. At worst it is a full snapshot, which takes more space.
         Some(Err(error)) => warn!(storage = %files, %error, "snapshot_not_written"),
         Some(Ok(_)) | None => {}
     }
@@ -140,8 +141,8 @@ impl<A: App> AppStateMachine<A> {
         let mut is_removed_now = false;
         let began = self.flusher.state.mark_busy();
         let changed = self.flusher.state.change(|AppReplica { app, applied }| {
-            // Detect only a removal by these entries. If an installed snapshot removed this member, it is unknown which
-            // of its batches were executed before that.
+            // Note whether this member was already removed, so as to detect only a removal by these entries. If an
+            // installed snapshot removed it, it is unknown which of its batches were executed before that.
             let was_removed = applied.membership.is_removed(self.writes.own.node);
             let mut commands = Vec::new();
             let mut originals = BTreeMap::new();
@@ -158,8 +159,9 @@ impl<A: App> AppStateMachine<A> {
                 }
                 if horizon.is_some() && !self.has_entered_protocol_2.load(Ordering::Relaxed) {
                     self.has_entered_protocol_2.store(true, Ordering::Relaxed);
-                    // Store protocol version 2 now, so that release 0.7.0 can't open the resulting state. This entry
-                    // may arrive before any peer's status message announces that version.
+                    // This batch needs protocol 2, so record that version in the identity file now: release 0.7.0 must
+                    // not open the resulting state. The batch may arrive before any peer's status message announces the
+                    // version.
                     let _repeated_after_a_status = StoredMemberIdentity::raise_protocol(self.flusher.files.as_ref(), 2);
                 }
                 let before = commands.len();

@@ -171,8 +171,8 @@ impl<A: App> MemberContext<A> {
         let election = self.config.tick * self.config.replica.core.options().election_ticks_max;
         let asked = tokio::select! {
             biased;
-            // Stop if any peer reports that another process has superseded this one. A duplicate must not take part,
-            // even with members that haven't refused it.
+            // Stop if any peer reports that another process has superseded this one as this member. Two processes of
+            // one member must not both take part in consensus, so one peer's refusal is enough.
             by = self.known.refused_as(IdentityRefusal::Superseded) => return Err(of_exit_reason(ExitReason::Superseded { by })),
             asked = guard.ask_all(election) => asked,
         };
@@ -237,8 +237,8 @@ impl<A: App> MemberContext<A> {
         self.tasks.spawn(confirm_rounds(requesters, running.requests.clone()));
         let (receiving, peers) = self.spawn_tasks(&running, genesis.clone());
         let write_witness = self.persist_high_water_marks(guard);
-        // The store's background task is dropped before the driver shuts down, because that shutdown waits for
-        // snapshots, which may be waiting for a block repair.
+        // Run the block store's background task, which repairs blocks. It must be dropped before the driver shuts down:
+        // that shutdown waits for snapshots, which may be waiting for a repair.
         let repair =
             state.store.as_ref().map_or_else(|| Box::pin(pending()) as _, |store| store.run(Arc::clone(&peers)));
         self.shared.phase.send_replace(MemberPhase::Running(Arc::clone(&running)));

@@ -29,7 +29,8 @@ impl<A: App> RunningMember<A> {
             let is_certain = older.iter().any(|(member, _)| self.has_current_type(types, *member));
             match older.first() {
                 None if is_membership_fresh => break,
-                // Refresh the membership and check again: a stale one may omit a new member that runs an older build.
+                // All known members can decode the command. Refresh the membership and check again, since a stale one
+                // may omit a new member that runs an older build.
                 None => {
                     self.refresh_membership().await;
                     is_membership_fresh = true;
@@ -69,8 +70,8 @@ pub(crate) async fn keep_member_types<A: App>(
     files: Arc<dyn FileStore>,
 ) {
     let types = &schema.members;
-    // `MemberTypeSchema::record` has already written the current record to disk, so only changes need writing. A failed
-    // write is logged, and retried at the next change or start.
+    // The record of the members' command types as last stored; `MemberTypeSchema::record` wrote it at the start. The
+    // loop writes it again only when it changes. A failed write is logged, and retried at the next change or start.
     let mut stored = types.record();
     loop {
         let _told_or_due = timeout(CHECK_INTERVAL, types.told.notified()).await;

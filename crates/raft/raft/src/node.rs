@@ -324,7 +324,8 @@ impl<A: App> RaftNode<A> {
         unless_fenced(ErrorKind::Unavailable)?;
         let deadline = Instant::now() + shared.request_timeout;
         if version > 0 {
-            // Boxed, so that this rare path doesn't enlarge the future of every write.
+            // Wait until the group has reached the version that the commands need. The future is boxed, so that this
+            // rare path doesn't enlarge the future of every write.
             Box::pin(self.in_time(async { shared.running().await?.require_version(version).await })).await?;
         }
         if shared.external.is_some() {

@@ -301,8 +301,8 @@ impl<A: App> OpenedStorage<A> {
             self.attach_store()?;
         }
         let log_state = self.log_state()?;
-        // Log the last entry that a forced recovery would keep. That is the log's last entry, since `load` has advanced
-        // the log to any installed snapshot.
+        // Report the log's last entry, so that an operator can choose the best survivor for a forced recovery. It
+        // accounts for an installed snapshot too, since `load` has advanced the log to it.
         let Position { term, index } = log_state.last.position;
         info!(node = self.identity.node.0, last_term = term.0, last_index = index.0, "opened_log");
         let Self { app, applied, log, files, .. } = self;

@@ -76,8 +76,8 @@ impl IdentityPolicy for MembershipPolicy {
     fn heeds_removal_by(&self, node: NodeId, incarnation: Incarnation) -> bool {
         let is_heeded = self.known.heeds_removal_by(node, incarnation);
         let mut outsiders = self.outsiders.lock();
-        // The real member is back after a wiped process used its id, so trust that id again. `admit` can't do this: the
-        // real member refuses this one, so `admit` is never called for it.
+        // If this id was refused because a wiped process used it, the real member is now back, so take the id out of
+        // `outsiders`. `admit` normally does that, but isn't called for a peer that refuses this member as removed.
         if is_heeded && outsiders.get(&node) == Some(&IdentityRefusal::OtherIncarnation) {
             outsiders.remove(&node);
         }

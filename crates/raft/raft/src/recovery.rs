@@ -40,8 +40,8 @@ pub(crate) fn force(
     }
     let own = (node, identity.incarnation);
     let survivor_state = SurvivorState::new(own, &log, applied.position.index, (membership_index, membership.clone()));
-    // The recovery has already been applied. Member ids are never reused, so this check keeps working however the group
-    // changes later.
+    // If all lost members are already removed, an earlier start has performed this recovery, so do nothing. Member ids
+    // are never reused, so this check keeps working however the group changes later.
     if lost.iter().all(|other| survivor_state.membership().is_removed(*other)) {
         warn!(node = node.0, option = "force_recovery", "start_option_already_applied");
         return Ok(());

@@ -120,8 +120,8 @@ impl<A: App> RunningMember<A> {
                 found.extend(report.status.failures.iter().map(|failure| (*id, failure)));
             }
         }
-        // Keep only failures on the receiver or the current leader: a former leader's failure says nothing about its
-        // successor's transfer.
+        // Keep only the failures of snapshot transfers to `receiver` that it or the current leader reported: a former
+        // leader's failure says nothing about its successor's transfer.
         found.retain(|(at, failure)| {
             failure.receiver == receiver && (*at == receiver || Some(*at) == self.role().leader)
         });
@@ -163,8 +163,8 @@ impl<A: App> RunningMember<A> {
     async fn keep_reporting(&self) -> Infallible {
         let mut outages = MemberOutages::default();
         loop {
-            // The status is sent to all peers, not only to members: a new member may not know the current membership
-            // yet.
+            // Send the status to all connected peers, not only to known members: if this member is new, it may not know
+            // the current membership yet.
             let status = Message::Status(self.own_status());
             let announcement = self.announcement();
             let blocks = if self.store.is_some() { self.store_messages(None) } else { Vec::new() };

@@ -207,7 +207,8 @@ impl<A: App> RunningMember<A> {
         // which case no configuration has it.
         let earlier = self.transport.peers().into_iter().find(|peer| peer.node == node).and_then(|peer| peer.address);
         self.transport.set_peer(node, Some(address.clone()));
-        // Also require the version that all members run, since the group version may be about to rise to it.
+        // The application version that the new member needs: the group's, or the one that all members run if that is
+        // higher, since the group version may be about to rise to it.
         let needed = || self.health.versions.group().max(self.common_version().app);
         let mut too_old = None;
         let mut refusals = 0;
@@ -233,8 +234,8 @@ impl<A: App> RunningMember<A> {
         let found = match (heard.or_else(|| self.membership().incarnation(node)), too_old) {
             _ if let Err(outdated) = &protocol => Err(outdated.clone()),
             (Some(incarnation), _) => self.check_address(node, incarnation, address).await.map(|()| incarnation),
-            // A node with version 0 sends no version message, so a few inquiries without one don't prove that it is too
-            // old: the messages may be lost.
+            // A node with application version 0 sends no version message, but a newer node's messages may just have
+            // been lost. So after only a few inquiries without a version, fail with a retryable error.
             (None, Some(0)) if refusals < OLD_INQUIRIES_MAX => Err(ErrorKind::Unavailable.saying(format_args!(
                 "member {node} hasn't stated its application version in time: check that it has version {} or later, and \
                  repeat the call",

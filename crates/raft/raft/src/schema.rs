@@ -152,8 +152,9 @@ impl MemberTypeSchema {
         let types = self.types();
         self.members.start(types.command.shape.clone());
         let members = self.members.record();
-        // Store the other members' types first. Until that succeeds, this member's old `types` file is the only
-        // evidence of which build they run, so it must not be overwritten.
+        // Store the other members' command types before this member's own. A member that hasn't reported its type is
+        // presumed to have the one in this member's old `types` file, so that file must not be overwritten until they
+        // are stored.
         let has_members = load(files, MEMBER_TYPES) == members || store_members(files, members.as_ref()).is_ok();
         if has_members && load(files, TYPES).as_ref() != Some(&types) {
             store(files, TYPES, &types).unwrap_or_else(|error| not_kept(&error));

@@ -35,8 +35,8 @@ impl Snapshot {
         Self { write: Box::new(write), is_of_block_list: false }
     }
 
-    /// For `blockraft-raft-blocks`: marks this snapshot as containing only what its on-disk block list stores. A
-    /// wrapper that adds its own data creates a new snapshot, which lacks the mark.
+    /// For `blockraft-raft-blocks`: marks this snapshot as containing only what its on-disk replicated block list
+    /// stores. A wrapper that adds its own data creates a new snapshot, which lacks the mark.
     #[doc(hidden)]
     #[must_use]
     pub fn of_block_list(self) -> Self {

@@ -84,8 +84,8 @@ impl<A: App> RunningMember<A> {
             }
             let remaining = if wanted.is_superset(&voters) { BTreeSet::new() } else { wanted.clone() };
             self.until_complete(&RequiredMembers { promoted: &wanted - &voters, voters: remaining }).await?;
-            // Request an exact voter set, because only that kind of request fails if another change commits first. The
-            // check above that the voters have all blocks wouldn't cover such a change.
+            // The check above that the voters have all blocks is valid only for the current voters. So request an exact
+            // voter set: only that kind of request fails if another change commits first.
             let now = self.membership();
             let is_exact = matches!(goal, RequestedVoters::Exactly(_));
             let changed = if now.voters == before.voters && !now.is_joint() || now.voters.keys().eq(&wanted) {

@@ -307,7 +307,8 @@ impl MemoryDiskState {
     }
 
     fn power_cycle(&mut self) {
-        // A file system's journal keeps directory changes in order, so a prefix of them survives.
+        // Choose how many of the unsynced directory changes survive the power cut. A file system's journal keeps them
+        // in order, so the survivors are the oldest ones.
         let survive = (self.rng.next_u64() as usize) % (self.unsynced_names.len() + 1);
         for (name, file) in std::mem::take(&mut self.unsynced_names).into_iter().take(survive) {
             match file {

@@ -28,8 +28,9 @@ impl WritebackWindow {
     /// Records a sync. If the recent writes were streaming, returns the byte range to drop from the page cache.
     pub(super) fn synced(&mut self) -> Option<Range<u64>> {
         let (window, _) = self.window.take_if(|(window, _)| is_stream(window))?;
-        // Round the start down: the kernel drops only whole folios, so the previous eviction skipped the folio in which
-        // this range starts. Exclude the last byte, or the next append would have to read its page back from the disk.
+        // Evict the bytes just streamed. Round the start down: the kernel drops only whole folios (groups of pages), so
+        // the previous eviction skipped the folio in which this range starts. Exclude the last byte, or the next append
+        // would have to read its page back from the disk.
         Some(window.start - window.start % FOLIO_BYTES_MAX..window.end - 1)
     }
 }

@@ -16,8 +16,8 @@ pub struct RecordHeader {
     pub length: u32,
     /// The CRC32C of the body; 0 for filler (`Void`) records, whose body is ignored.
     pub body_crc: u32,
-    /// Everything before this offset was known to be synced when the record was written. Recovery uses the largest such
-    /// offset in an intact header to distinguish damage from a torn tail.
+    /// The segment offset up to which all data was known to be synced when this record was written. Recovery uses the
+    /// largest such offset in an intact header to distinguish damage from a torn tail.
     pub synced: u64,
 }
 

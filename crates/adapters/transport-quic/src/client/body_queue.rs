@@ -55,8 +55,8 @@ impl BodyWritePermit<'_> {
 /// Maximum total size of the bodies that skip the queue: a quarter of the connection's flow control window.
 const OVERTAKING_BYTES_MAX: u32 = CLIENT_WINDOW_BYTES / 4;
 
-/// The maximum size of a request body that skips the queue without counting against `OVERTAKING_BYTES_MAX`. With one on
-/// every stream, such bodies take a quarter of the connection's flow control window.
+/// The maximum size of a request body that skips the queue without counting against `OVERTAKING_BYTES_MAX`. Even if
+/// every stream carries such a body, together they take only a quarter of the connection's flow control window.
 const UNCOUNTED_BYTES_MAX: u32 = CLIENT_WINDOW_BYTES / 4 / STREAMS_MAX;
 
 #[cfg(test)]

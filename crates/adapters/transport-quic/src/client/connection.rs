@@ -284,8 +284,8 @@ impl ClientConnection {
     /// until its idle timeout.
     pub async fn close(&self) {
         ConnectionCloseReason::Closing.close(&self.connection);
-        // Wait only briefly. QUIC keeps a closed connection for several round trips to respond to late packets, and a
-        // client doesn't need to wait for that.
+        // Wait only briefly for the endpoint to become idle. QUIC keeps a closed connection for several round trips to
+        // respond to late packets, and a client doesn't need to wait for that.
         let _left = timeout(FAREWELL_TIME_MAX, self.endpoint.wait_idle()).await;
     }
 

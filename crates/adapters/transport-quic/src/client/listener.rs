@@ -147,8 +147,8 @@ impl ClientResponder {
     }
 }
 
-/// Keeps `counted` alive, so that a completely written response counts as in flight until the client has acknowledged
-/// it, has given up, or has disconnected.
+/// Keeps the task tracker's token `counted` alive, so that a completely written response counts as in flight until the
+/// client has acknowledged it, has given up, or has disconnected.
 fn count_until_arrived(counted: TaskTrackerToken, stream: &SendStream) {
     let ended = stream.stopped();
     tokio::spawn(async move {
@@ -283,7 +283,8 @@ async fn serve_request(
     {
         Ok(read) => read,
         Err(error) => {
-            // The request wasn't executed. Report a transfer that was too slow as `Busy`, so that the client may retry.
+            // The request couldn't be read, so it wasn't executed. If it arrived too slowly, report `Busy`, so that the
+            // client may retry.
             let code = match error {
                 ReadError::Slow => StreamResetCode::Busy,
                 ReadError::Broken => StreamResetCode::Malformed,

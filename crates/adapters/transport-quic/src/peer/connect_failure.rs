@@ -38,8 +38,8 @@ pub(crate) fn describe(error: &DialError, address: &PeerAddress, trust: TrustSou
         RefusedByPeer(refusal) | RefusedByUs(refusal) => match (refusal, matches!(error, RefusedByPeer(_))) {
             (ConnectionCloseReason::Settled | ConnectionCloseReason::Replaced, _) => return None,
             (ConnectionCloseReason::Closing, _) => "it is stopping",
-            // Suggest an upgrade: a peer whose release is too old refuses our dial with this reason, and doesn't report
-            // its versions.
+            // Suggest an upgrade, because a peer whose release is too old refuses our dial with `NoCommonVersion` and
+            // doesn't report its versions.
             (ConnectionCloseReason::NoCommonVersion, _) => {
                 return Some(Other(format!(
                     "it has no protocol version in common with this node; if it runs an older release, {UPGRADE_ADVICE}"

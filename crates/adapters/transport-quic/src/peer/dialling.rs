@@ -167,8 +167,8 @@ impl DialContext<'_> {
                     // missed our first datagram.
                     _ if self.connections.connected(node).is_some() => ConnectionCloseReason::Settled,
                     Ok(Subject::Node { node: found, .. }) if found == node => return Ok(connection),
-                    // Node id 0 is a member that is still waiting for its identity. Give up without a warning: that
-                    // member reports a long wait itself.
+                    // A certificate with node id 0 belongs to a member that is still waiting for its identity. Abandon
+                    // the dial without a warning: that member reports a long wait itself.
                     Ok(Subject::Node { node: NodeId(0), .. }) => {
                         self.give_up(&connection, node);
                         return Err(DialError::NotAdmitted);

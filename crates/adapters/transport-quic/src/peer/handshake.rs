@@ -91,8 +91,8 @@ impl LocalIdentity {
                 Some(reason) => {
                     let refusal = ConnectionCloseReason::of(&reason);
                     self.report_peer_refusal(&connection, refusal);
-                    // For a TLS failure, report the connection error instead of the close reason: it contains the more
-                    // informative TLS alert.
+                    // `Handshake` only says that TLS failed. In that case, report quinn's connection error instead,
+                    // which contains the more informative TLS alert.
                     let refusal = refusal.filter(|refusal| *refusal != ConnectionCloseReason::Handshake);
                     Err(refusal.map_or(reason.into(), DialError::RefusedByPeer))
                 }
@@ -123,8 +123,8 @@ impl LocalIdentity {
     ) -> Result<(), ConnectionCloseReason> {
         let hello = Hello::new(self.cluster, self.peer, lane, dial, &self.wire_versions).encode();
         let length = u16::try_from(hello.len()).expect("a hello is far shorter than 64 KiB").to_be_bytes();
-        // Classify a failed write. It is normal for a dialler that has connected by another path to close this
-        // connection, or to drop the stream just before closing.
+        // Maps a failure to send the Hello to a close reason. Such a failure is often harmless: a dialler that already
+        // has another connection to this node closes this one, or drops the stream just before closing.
         let unsaid = |error| match error {
             WriteError::ConnectionLost(reason) => ConnectionCloseReason::of_greeting(Some(reason)),
             WriteError::Stopped(_) => ConnectionCloseReason::Closing,
@@ -145,13 +145,14 @@ impl LocalIdentity {
             return Err(ConnectionCloseReason::Identity);
         }
         let usable = self.check_versions(hello).and_then(|()| self.revoked_keys.check(&key(connection)?));
-        // Version 0 marks an endpoint that runs without peers, such as a recovered copy of a data directory. If either
-        // end offers it, don't report the peer as removed, which would fence it.
+        // Protocol version 0 marks an endpoint that runs without peers, such as a recovered copy of a data directory.
+        // If either end offers it, don't tell the peer that it was removed from the cluster, which would make it stop
+        // writing.
         let wants_peers = hello.wire_version_max != 0 && *self.wire_versions.end() != 0;
         match usable {
             Ok(()) => self.policy.admit(hello.peer()).map_err(ConnectionCloseReason::of_identity),
-            // The peer is refused anyway, for its versions or its key. Report `Removed` if that applies too, because
-            // only this reason makes the peer stop writing.
+            // The peer is refused anyway, for its protocol versions or a revoked key. If it was also removed from the
+            // cluster, report `Removed`, because only this reason makes the peer stop writing.
             Err(_) if wants_peers && self.policy.admit(hello.peer()) == Err(IdentityRefusal::Removed) => {
                 Err(ConnectionCloseReason::Removed)
             }
@@ -160,8 +161,8 @@ impl LocalIdentity {
     }
 
     fn check_versions(&self, hello: &Hello) -> Result<(), ConnectionCloseReason> {
-        // The range starts at 1 because version 0 doesn't indicate an old release: an endpoint offers it in order to
-        // have no peers.
+        // The peer is too old if its newest protocol version is below our oldest. Version 0 is exempt: it doesn't
+        // indicate an old release, but an endpoint that runs without peers.
         if (1..*self.wire_versions.start()).contains(&hello.wire_version_max) {
             return Err(ConnectionCloseReason::TooOld);
         }

@@ -286,7 +286,8 @@ impl Authority {
         let Ok(certificate) = certificate("certificate", pem) else { return false };
         let Ok((_, signed)) = parse_x509_certificate(&certificate) else { return false };
         let key = self.key.public_key_raw();
-        // Try every signature algorithm; those for other key types simply reject the key.
+        // Check the certificate's signature against this authority's key with every supported algorithm; those for
+        // other key types simply reject the key.
         provider().signature_verification_algorithms.all.iter().any(|algorithm| {
             algorithm.verify_signature(key, signed.tbs_certificate.as_ref(), &signed.signature_value.data).is_ok()
         })

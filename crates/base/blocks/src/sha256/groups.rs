@@ -40,17 +40,17 @@ fn of_group(lanes: SimdSupport, scalar: ScalarHasher, messages: &[&[u8]]) -> Vec
 /// The fastest SIMD implementation that computes correct digests; `None` if none beats the processor's SHA
 /// instructions.
 static LANES: LazyLock<Option<SimdSupport>> = LazyLock::new(|| {
-    // `avx512fp16` identifies Intel's server processors since Sapphire Rapids, where sixteen lanes take half the time
-    // of the SHA instructions. Earlier processors that have both may split each wide operation in two. In a debug
-    // build, the SIMD code never beats the SHA instructions.
+    // Decide whether hashing in SIMD lanes beats the processor's SHA instructions. It does on Intel's server processors
+    // since Sapphire Rapids, which `avx512fp16` identifies: sixteen lanes take half the time. Earlier processors with
+    // both AVX-512 and SHA instructions may split each wide operation in two. In a debug build, the SIMD code is never
+    // faster.
     let beat_hardware = std::arch::is_x86_feature_detected!("avx512fp16") && !cfg!(debug_assertions);
     let may_pay = !knows_sha256() || beat_hardware;
     SimdSupport::available().find(|lanes| may_pay && are_correct(lanes.count(), |group| lanes.of_group(group)))
 });
 
-/// Whether `of_group` computes correct digests for message lengths around SHA-256's block boundaries. Half-full groups
-/// may take a different code path than full groups, and so may the leading blocks up to the length of the shortest
-/// message.
+/// Whether `of_group` computes correct digests for message lengths around SHA-256's block boundaries. Tests both full
+/// and half-full groups, and also groups of long messages only, since each may take a different code path.
 fn are_correct(lanes: usize, of_group: impl Fn(&[&[u8]]) -> Vec<Digest>) -> bool {
     let bytes: Vec<u8> = (0..=u8::MAX).collect();
     let lengths = [0, 1, 55, 56, 63, 64, 65, 119, 120, 127, 128, 129, 183, 184, 192, 200];

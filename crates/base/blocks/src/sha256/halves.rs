@@ -75,7 +75,7 @@ fn schedule(simd: V3, message: &PaddedMessage<'_>, first: usize, schedules: &mut
     let mut words: [u32x8; 16] = cast(transposed(simd, |lane| blocks[lane]));
     let sixteens = schedules.as_chunks_mut::<16>().0.iter_mut().zip(&ROUNDS);
     for (number, (sums, constants)) in sixteens.enumerate() {
-        // Unrolled, so that all words stay in registers.
+        // Unrolls the SHA-256 rounds, so that all state words stay in registers.
         macro_rules! rounds {
             ($($round:literal)*) => {
                 if 0 < number {
@@ -93,8 +93,8 @@ fn schedule(simd: V3, message: &PaddedMessage<'_>, first: usize, schedules: &mut
 fn compress(simd: V4, state: StateVectors, schedules: &MessageSchedules, lane: usize) -> StateVectors {
     let [fourth, third, second, first, with_b, with_a] = state;
     let mut last = [first, second, third, fourth];
-    // Word `a` lags two rounds behind word `e`. So the first two steps compute only `e` and take `a` from the input
-    // state, and the last two steps compute only `a`.
+    // Each vector holds SHA-256's working variables `e` and `a`, with `a` two rounds behind. So the first two steps
+    // compute only `e` and take `a` from the input state, and the last two steps compute only `a`.
     for (sums, given) in schedules.iter().zip([with_b, with_a]) {
         last = step(simd, last, sums[lane]);
         last[0] = simd.avx2._mm_blend_epi32::<0b10>(last[0], given);

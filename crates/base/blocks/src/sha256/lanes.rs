@@ -109,8 +109,8 @@ impl<S: Simd> WithSimd for SimdMessageBatch<'_, S> {
             self.messages.iter().map(|message| PaddedMessage::new(message)).collect();
         let zero = simd.splat_u32s(0);
         let mut state = STATE.map(|word| simd.splat_u32s(word));
-        // Up to the end of the shortest message, no lane needs to check for the end of its message. Idle lanes repeat
-        // the first message.
+        // The complete blocks of each SIMD lane's message; a lane without a message repeats the first one. Until the
+        // shortest of these runs out, the loop below needn't check for the end of any message.
         let wholes: [&[MessageBlock]; V4::U32_LANES] =
             from_fn(|lane| messages.get(lane).or(messages.first()).map_or(&[][..], |message| message.whole));
         let shared = wholes.iter().map(|whole| whole.len()).min().unwrap_or(0);
@@ -154,7 +154,7 @@ fn compress<S: Simd>(simd: S, state: [S::u32s; 8], mut words: [S::u32s; 16]) -> 
     let xor = |one, two, three| simd.xor_u32s(simd.xor_u32s(one, two), three);
     let rotate = |word, by| rotate(simd, word, by);
     let [mut a, mut b, mut c, mut d, mut e, mut f, mut g, mut h] = state;
-    // Unrolled, so that all words stay in registers.
+    // Unrolls the SHA-256 rounds, so that all words stay in registers.
     macro_rules! rounds {
         ($is_first:literal, $constants:expr; $($round:literal)*) => {$(
             if !$is_first {

@@ -59,8 +59,8 @@ fn without_record(names: &[String], defect: &str) -> OpenDirectoryError {
 
 /// Raises the format version durably. From then on, releases that don't know it refuse the log.
 pub fn raise_format(volume: &dyn LogFileSystem, engine: DirectoryLogEngine, version: u32) -> io::Result<()> {
-    // Don't use `UNFINISHED` as the temporary name. If that file were left over and `FORMAT` were lost, the log would
-    // look like an interrupted creation, and be replaced by an empty one.
+    // Don't use the temporary name of a new log's record (`UNFINISHED`) here. If that file were left over and `FORMAT`
+    // were lost, the log would look like an interrupted creation, and be replaced by an empty one.
     volume.create(RAISED, record(engine, version).as_bytes())?;
     volume.rename(RAISED, FORMAT)?;
     volume.sync()

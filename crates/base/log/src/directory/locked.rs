@@ -114,7 +114,8 @@ impl LogFileHandle for OpenFile {
         if let [part] = parts {
             return self.file.write_all_at(part, offset);
         }
-        // Seeking is safe here: concurrent readers use positional reads, which don't use the file cursor.
+        // A vectored write uses the file cursor, so seek first. That can't disturb concurrent readers, which use
+        // positional reads.
         let mut file = &self.file;
         io::Seek::seek(&mut file, io::SeekFrom::Start(offset))?;
         IoSlice::advance_slices(&mut parts, 0);

@@ -46,7 +46,8 @@ impl WriteCountWatermark {
             let loss = format!("{} transactions were acknowledged, but the log has only {found}", self.writes);
             return Err(OpenDirectoryError::Damaged(loss.into()));
         }
-        // Raise the watermark to cover unacknowledged writes too: the member will rely on every write that it finds.
+        // The log may also contain writes that were never acknowledged. Raise the watermark to cover them too, since
+        // the member will rely on every write that it finds.
         self.raise(found, WatermarkSyncMode::Now)?;
         Ok(())
     }

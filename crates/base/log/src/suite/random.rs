@@ -33,7 +33,8 @@ fn operate(directory: &dyn Directory, seed: u64) -> Result<(), String> {
             }
             1 => {
                 drop(store);
-                // If the directory can't simulate a power cut, this step only reopens the store.
+                // Simulate a power cut before reopening the store. If the test's `Directory` can't do that, the store
+                // is only reopened.
                 let (PowerCutOutcome::Done | PowerCutOutcome::Impossible) = directory.cut_power();
                 store = directory.open();
             }

@@ -267,7 +267,8 @@ impl TestRng {
 
 fn after_power_cut(directory: &dyn Directory, table: Box<dyn Table>) -> Box<dyn Table> {
     drop(table);
-    // If the directory can't simulate a power cut, the suite only reopens the table.
+    // Simulate a power cut before reopening the table. If the test's `Directory` can't do that, the table is only
+    // reopened.
     let _ = directory.cut_power();
     directory.open()
 }

@@ -183,8 +183,8 @@ impl NetworkState {
         sent
     }
 
-    /// Starts a bulk transfer of `bytes` and returns its route, or `None` if `target` isn't connected. The bytes count
-    /// as in flight until [`bulk_ended`](Self::bulk_ended).
+    /// Starts a bulk transfer of `bytes` and returns the link's receive budget and end signal, or `None` if `target`
+    /// isn't connected. The bytes count as in flight until [`bulk_ended`](Self::bulk_ended).
     pub(crate) fn bulk_started(&mut self, node: NodeId, target: NodeId, bytes: u64) -> Option<BulkRoute> {
         let port = self.plugs.get_mut(&node)?.ports.get_mut(&target)?;
         let link = port.link.as_ref()?;

@@ -221,7 +221,8 @@ async fn drop_after_polls<T>(polls: usize, future: impl Future<Output = T>) {
 
 fn patterned(number: usize, body_bytes: usize) -> Bulk {
     // The body repeats a pattern of prime length, so that neighbouring datagram-sized or page-sized pieces differ. The
-    // pattern is copied, because computing each byte would keep a transport's only thread busy for too long.
+    // pattern is computed once and copied: computing every byte of the body would starve a transport that shares this
+    // thread.
     let period: Vec<u8> = (0..251).map(|at| (at + number) as u8).collect();
     let mut body = period.repeat(body_bytes.div_ceil(period.len()));
     body.truncate(body_bytes);

@@ -98,7 +98,8 @@ pub async fn peers_that_dial_each_other_settle_on_one_connection(fixture: &impl 
     two.transport.set_peer(NodeId(1), Some(one.address.clone()));
     exchange(fixture, &one, &two, peer(2, 1)).await;
 
-    // Retry until the connection is stable, because the second dial may replace the first connection at any later time.
+    // Both nodes dial each other, and the slower dial may replace the first connection at any later time. So retry
+    // until the connection is stable.
     within(fixture, "the peers settle on one connection", async {
         let mut attempt = 0;
         while !stays_connected(fixture, &one, &two, attempt).await {

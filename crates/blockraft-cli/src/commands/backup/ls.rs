@@ -64,7 +64,8 @@ pub(super) async fn run(
     }
     let mut ids = repository.points().await.map_err(failed)?;
     let histories = repository.histories().await.map_err(failed)?;
-    // Prints one backup or restore point. Only a discarded one gets the `discarded` suffix and JSON field.
+    // Prints one backup or restore point. If it belongs to a history that `bucket adopt` has discarded, it gets the
+    // `discarded` suffix and JSON field.
     let line = |output: &mut Output, id: &str, text: &str, mut object: Value| {
         if !histories.is_discarded(id) {
             return output.line(text, || object);

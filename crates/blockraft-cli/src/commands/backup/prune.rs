@@ -54,8 +54,8 @@ pub(super) async fn run(arguments: PruneArguments, output: &mut Output) -> Resul
     let before = if dry_run { None } else { ids(&repository).await };
     let pruned = if dry_run { repository.preview_prune(&retention).await } else { repository.prune(&retention).await };
     progress.finish();
-    // A failed prune may already have removed backups, so report which. Pruning deletes backups before it rewrites
-    // packs, since the target may be full.
+    // A failed prune may already have removed backups, so report which. That is because pruning deletes backups first,
+    // to free space in the backup location, and rewrites packs afterwards.
     if let (Err(_), Some(before)) = (&pruned, before) {
         match ids(&repository).await {
             Some(left) => {

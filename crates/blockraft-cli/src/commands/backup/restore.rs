@@ -162,8 +162,8 @@ async fn new_node(
             missing.blocks
         ));
     }
-    // Warn if a newer state exists now: the original cluster may have stored a restore point, and then stopped, while
-    // the restore was reading the catalog.
+    // After a takeover, warn if the bucket prefix now has a newer state than the restored one. The original cluster may
+    // have stored a restore point, and then stopped, while the restore was reading the catalog.
     if arguments.take_over
         && repository.find(None).await.is_ok_and(|newest| newest.id != backup.id)
         && let Ok(Some(newest)) =

@@ -10,8 +10,9 @@ use crate::output::Output;
 /// Chooses what to restore: the backup `id` if given, otherwise the newest backup, or the newest intact checkpoint or
 /// restore point in a cluster's prefix.
 ///
-/// One lost block can make months of them unusable. A takeover modifies the prefix, so it fails instead of skipping
-/// those that lack blocks, and the operator must choose an id.
+/// One lost block can make months of checkpoints and restore points unusable. An ordinary restore skips them with a
+/// warning. A takeover modifies the prefix, so it fails instead of skipping states that lack blocks, and the operator
+/// must choose an id.
 pub(super) async fn choose(
     repository: &Repository,
     id: Option<&str>,

@@ -66,7 +66,8 @@ impl BackupTargetArgument {
     /// Like [`located`](Self::located), but warns if the cluster has begun a move from that prefix to another location.
     pub(super) async fn for_reading(self, output: &Output) -> Result<Self, CommandError> {
         let found = self.located(output).await?;
-        // Ignore errors: the move notice is needed only for a warning, and the backups can be read without it.
+        // Check whether the cluster has moved to another bucket prefix. Ignore errors: the result is needed only for a
+        // warning, and the backups can be read without it.
         let moved = found.repository(output, None).await?.moved_to().await.unwrap_or_default();
         let own = found.split().map(|(above, name)| format!("{above}/{name}"));
         if let Some(address) = moved.filter(|address| own.as_ref() != Some(address)) {
@@ -129,8 +130,8 @@ impl BackupTargetArgument {
             bar.as_ref().map_or_else(warn, |bar| bar.suspend(warn));
         });
         let open = |key| Repository::new(Arc::clone(&store)).with_outage_retry(outage_retry.clone()).with_key(key);
-        // Try the encryption keys from last to first. A new backup location accepts any key, so it is encrypted with
-        // the last one.
+        // Try the key file's encryption keys from last to first, until one opens the repository. An empty repository
+        // accepts any key, so it gets encrypted with the last one.
         let mut keys = self.encryption_keys(output)?.to_vec();
         loop {
             match open(keys.pop()).await {

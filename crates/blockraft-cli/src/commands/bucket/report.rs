@@ -128,8 +128,8 @@ const fn is_purging(status: &BucketStatus) -> bool {
 fn checkpoints(status: &BucketStatus) -> String {
     let since = match (status.has_changed, is_checkpointing(status)) {
         (true, _) => ", with changes since",
-        // Don't say "up to date" while a checkpoint is under way without changes: the leader also requests one when it
-        // finds the newest one damaged.
+        // Don't say "up to date" while a checkpoint is under way, even if nothing has changed: the leader may have
+        // requested it because the newest checkpoint is damaged.
         (false, true) => "",
         (false, false) => ", up to date",
     };
@@ -180,8 +180,8 @@ fn local(status: &BucketStatus) -> String {
 
 fn reads(traffic: &BucketTraffic) -> String {
     let BucketTraffic { reads, cold_reads, cache_hits, failed_reads, .. } = *traffic;
-    // Reads from the bucket include the node's internal reads, which `reads` doesn't count, so `remote` can exceed
-    // `reads`.
+    // Count the reads that went to the bucket. They include the node's internal reads, which `reads` doesn't count, so
+    // `remote` can exceed `reads`.
     let remote = cold_reads.saturating_add(failed_reads);
     let all = reads.max(remote);
     if all == 0 {

@@ -113,16 +113,16 @@ impl BucketWork {
     /// the status in the response to the request that started it.
     fn state(self, begun: &BucketStatus, now: &BucketStatus) -> BucketWorkState {
         match self {
-            // Check for a completed detach before comparing the prefixes: after a takeover or a move, completing it
-            // also changes the reported prefix.
+            // Check for a completed detach before checking whether the bucket prefix has changed: after a takeover or a
+            // move, completing the detach also changes the reported prefix.
             Self::Detach if now.phase == BucketPhase::None => BucketWorkState::Done,
             _ if now.folder != begun.folder => BucketWorkState::Ended("the cluster now uses a different bucket"),
             Self::Detach => match now.phase {
                 BucketPhase::Detaching => BucketWorkState::UnderWay,
                 _ => BucketWorkState::Ended("`blockraft bucket attach` has cancelled it"),
             },
-            // Check for a detach before comparing the counters: it resets them all to zero, possibly even in `begun`,
-            // which would look like completion.
+            // Check for a detached bucket before comparing the checkpoint or purge counters. A detach resets them to
+            // zero, possibly even in `begun`, which would make the work look complete.
             _ if now.phase == BucketPhase::None => BucketWorkState::Ended("the bucket was detached"),
             Self::Checkpoint if begun.checkpoint_wanted <= now.checkpoint_done => BucketWorkState::Done,
             Self::Purge if begun.purge_wanted <= now.purge_done => BucketWorkState::Done,

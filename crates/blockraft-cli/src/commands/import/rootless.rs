@@ -53,8 +53,8 @@ pub(super) async fn check(
         return CliExitCode::Done;
     }
     for root in roots {
-        // Ignore errors other than an unreachable cluster: the command pins all roots again later, and reports failures
-        // then.
+        // Pin the roots now, so that their pins show which blocks they cover. Ignore errors other than an unreachable
+        // cluster: the command pins all roots again later, and reports failures then.
         let pinned = client.pin_set().add(root, &PinOptions::default()).await;
         if pinned.is_err_and(|error| of_dag(&error) == CliExitCode::Unreachable) {
             return CliExitCode::Unreachable;

@@ -70,8 +70,8 @@ impl KeyFromBackupArguments {
 
     /// The chosen backup and its keys. Without --id, earlier backups supply the keys that the newest is missing.
     async fn keys_in(&self, repository: &Repository) -> Result<(BackupManifest, Vec<SwarmKey>), BackupError> {
-        // Without --id, this fails if the location has backups from more than one cluster history, so the keys merged
-        // below all come from the same one.
+        // Without --id, `find` fails if the location has backups from more than one cluster history. So the keys merged
+        // below all come from the same history.
         let newest = repository.find(self.id.as_deref()).await?;
         let mut keys = repository.swarm_keys(&newest).await?;
         if self.id.is_none() {

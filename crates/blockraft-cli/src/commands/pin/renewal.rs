@@ -31,8 +31,8 @@ pub(super) async fn renew_overdue(
         let mut options = PinOptions::new(pin.extent).named(pin.name.as_str());
         options.is_exact = true;
         let owned = pin.owner.iter().map(String::as_str).fold(pins.clone(), PinSet::of_owner);
-        // Select an unnamed pin by its id, since nothing else distinguishes it from an unnamed pin request for the same
-        // CID.
+        // Select an unnamed pin by its id, since nothing else distinguishes it from another unnamed pin of the same CID
+        // that a pin request created.
         if pin.name.is_empty() {
             let mut edit = PinEdit::default();
             (edit.id, edit.expires) = (pin.id.clone(), Some(time));

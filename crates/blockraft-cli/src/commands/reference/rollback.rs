@@ -39,8 +39,9 @@ pub(super) async fn to_tenant_version(
         match published {
             Ok(()) => return Ok(Some(before)),
             Err(DagError::ReferenceDiffers) => {}
-            // Fall back to an operator's pin: either the tenant has removed its pin meanwhile, or the member runs
-            // release 0.7.0, which requires one.
+            // The cluster didn't accept the tenant's pin: either the tenant has removed it meanwhile, or the member
+            // runs release 0.7.0, which requires an operator's pin. Return `None`, so that the caller pins the target
+            // itself.
             Err(DagError::Impossible { .. }) => return Ok(None),
             Err(error) => return Err(error),
         }
@@ -75,8 +76,8 @@ async fn tenants_of(client: &Client, root: &Cid) -> Result<Vec<String>, DagError
     }
     loop {
         let mut page = client.pin_set().search(&search).await?;
-        // Stop paging once a page ends with a pin of another root: this root's pins are listed first, and later results
-        // match only because their names contain the CID.
+        // The search matches the CID's text, and lists this root's pins first, then pins whose names contain the CID.
+        // So stop paging once a page ends with a pin of another root.
         let may_have_more = page.pins.last().is_some_and(|row| is_same_root(&row.cid, root));
         page.pins.retain(|row| row.is_complete && row.extent == PinExtent::Recursive && is_same_root(&row.cid, root));
         tenants.extend(page.pins.into_iter().filter_map(|row| row.owner));

@@ -65,8 +65,8 @@ impl LostBlocks {
             loop {
                 let page = client.pin_set().covering(&cid, after).await.map_err(|error| failure(&error))?;
                 page.pins.iter().try_for_each(|found| self.note_pin(name, &found.pin))?;
-                // Note whether pins with unknown roots may cover the block. The node counts them in `untraced` only if
-                // all pins fit on one page, so assume that some exist otherwise.
+                // Note whether the block may be covered by pins whose roots the node can't list. It counts those in
+                // `untraced` only if all pins fit on one page, so with several pages assume that some exist.
                 has_untraced |= page.untraced > 0 || page.next.is_some();
                 after = page.next;
                 if after.is_none() {

@@ -83,7 +83,8 @@ fn update_statuses(nodes: &mut [QueriedMember], seen: &ClusterObservations) {
             continue;
         };
         let mut later = later.clone();
-        // Health reports omit the members' client addresses, so copy them from the earlier status.
+        // The newer group status comes from a health report, which omits the members' client addresses. Copy them from
+        // the earlier status that it replaces.
         for row in &mut later.members {
             row.address = earlier.members.iter().find(|it| it.node == row.node).and_then(|it| it.address);
         }

@@ -196,7 +196,7 @@ impl Repository {
     }
 
     /// Stores the manifest, checking the repository lock before and after. If a prune breaks the lock after the second
-    /// check, that prune sees the manifest.
+    /// check, it sees the manifest, and so keeps the backup's packs.
     async fn publish(&self, backup: &BackupManifest, lock: &RepositoryLock<'_>) -> Result<(), BackupError> {
         let key = manifest::key(&backup.id);
         let checked = match lock.guard(|| self.direct.put(&key, backup.encode())).await {

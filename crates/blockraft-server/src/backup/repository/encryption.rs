@@ -25,7 +25,8 @@ impl Repository {
         let is_marked = has_notice(&*raw).await?;
         let Some(key) = key else {
             let mut found = DirectoryContents::default();
-            // The manifests show whether the repository is encrypted. List the indexes only if there is no manifest.
+            // No key was given, so check that the repository is unencrypted. The manifests show that; look at the pack
+            // indexes only if there is no manifest.
             for directory in [MANIFESTS, INDEXES] {
                 if !is_marked && !found.has_clear && found.encrypted.is_empty() {
                     found = DirectoryContents::within(&*raw, directory).await?;

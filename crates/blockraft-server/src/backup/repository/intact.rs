@@ -65,8 +65,8 @@ pub(crate) struct UnrecoverableBlocks {
 struct KnownBackupDamage {
     /// The keys and sizes of the stored catalog chunks, except those found to be damaged.
     chunks: BTreeMap<String, u64>,
-    /// For each epoch, one missing block and the log index at which it was added. The epoch's earlier states also need
-    /// the block, back to that index.
+    /// For each epoch (one history of the cluster), one missing block and the log index at which it was added. The
+    /// epoch's earlier states back to that index also need the block, so they can be skipped.
     blocks: BTreeMap<String, (LogIndex, Multihash)>,
 }
 
@@ -87,8 +87,8 @@ impl Repository {
         search: &IntactBackupSearchOptions,
         mut copies: Option<SortedEntries>,
     ) -> Result<NewestIntactState, BackupError> {
-        // List manifests before chunks and packs: a manifest is written last, so its data is then sure to be listed.
-        // Most checkpoints have a manifest in both directories.
+        // List manifests before catalog chunks and packs: a manifest is written last, so its data is then sure to be
+        // listed. Most checkpoints have a manifest in both `MANIFESTS` and `POINTS`, so merge the two listings by id.
         let histories = self.histories().await?;
         let mut manifests = BTreeMap::new();
         for directory in [MANIFESTS, POINTS] {

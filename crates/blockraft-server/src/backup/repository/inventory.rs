@@ -59,7 +59,8 @@ impl PackInventory {
                 Ok(index) => index,
                 Err(PackFormatError::Newer) => return Err(BackupError::Newer { key: pack.id.index_key() }),
                 Err(PackFormatError::Damaged) => {
-                    // Don't report a missing index as damage: a killed backup leaves packs without one.
+                    // Empty `bytes` mean that the pack has no index. Don't report that as damage: a killed backup
+                    // leaves packs without one.
                     damaged.extend((!bytes.is_empty()).then(|| pack.id.index_key()));
                     rebuild(&**store, pack, access).await?
                 }

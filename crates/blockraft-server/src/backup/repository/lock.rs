@@ -140,8 +140,8 @@ impl<'a> RepositoryLock<'a> {
         let old = std::mem::replace(&mut *key, put(&*self.store, self.purpose).await?);
         require(&*self.store, &old).await?;
         match self.remove(&old).await {
-            // Tolerate a store that refuses the delete: a backup's stale locks don't block other backups, and the next
-            // prune removes them.
+            // Tolerate a store that refuses to delete the previous lock object: a backup's stale locks don't block
+            // other backups, and the next prune removes them.
             Err(error) if error.kind() == ErrorKind::Refused && self.purpose == LockPurpose::Create => Ok(()),
             removed => Ok(removed?),
         }

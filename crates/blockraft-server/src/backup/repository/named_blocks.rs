@@ -60,8 +60,8 @@ impl BackupBlockSource {
         Ok(names.iter().map(|name| found.get(name).cloned()).collect())
     }
 
-    /// Reads neighbouring blocks of one pack. Uses one ranged request if they cover at least a page and half of the
-    /// range, and the page cache otherwise.
+    /// Reads neighbouring blocks of one pack. Uses one ranged request if their total size is at least `PAGE_BYTES` and
+    /// at least half of the range that they span. Otherwise reads them through the LRU cache of pack pages.
     async fn span(&self, entries: Vec<BlockEntry>) -> Result<SpanBlocks, BackupError> {
         let wanted: u64 = entries.iter().map(|entry| u64::from(entry.length)).sum();
         let extent =

@@ -8,7 +8,8 @@ use blockraft_catalog::dump::DumpPage;
 pub(crate) fn on_page(page: &DumpPage) -> Vec<String> {
     let references = page.references().unwrap_or_default().into_iter();
     let records = references.filter(|(label, _)| label.starts_with(ReservedReferenceKind::IpnsKey.prefix()));
-    // The layout of `IssuedKeyRecord` in `blockraft-swarm`: the key's name, and whether it is deleted.
+    // Decode each record as the key's name and whether the key is deleted. This tuple must match the layout of
+    // `IssuedKeyRecord` in `blockraft-swarm`.
     let records = records.filter_map(|(_, reference)| reference.target.record::<(String, bool)>().ok());
     records.filter(|(_, is_deleted)| !is_deleted).map(|(name, _)| name).collect()
 }

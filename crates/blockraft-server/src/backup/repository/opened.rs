@@ -214,8 +214,8 @@ impl Repository {
         if let Some((_, error)) = unreadable.into_iter().next() {
             return Err(error);
         }
-        // Ignore the checkpoints of other clusters: after a takeover, the new cluster's checkpoints always have later
-        // times than the original's, whatever the clocks say.
+        // If the newest state is a checkpoint, ignore the checkpoints of other clusters. They predate a takeover: the
+        // new cluster's checkpoints always have later times than the original's, whatever the clocks say.
         if let Some(newest) = backups.last().filter(|newest| newest.is_checkpoint).cloned() {
             backups.retain(|backup| !backup.is_checkpoint || backup.cluster == newest.cluster);
         }

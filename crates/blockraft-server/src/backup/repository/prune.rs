@@ -69,7 +69,7 @@ impl Repository {
     /// See [`BackupError`]. No object is removed while a retained backup is unreadable or inconsistent, or lacks
     /// more than its [lost blocks](BackupManifest::lost_blocks).
     pub async fn prune(&self, retention: &RetentionPolicy) -> Result<PruneReport, BackupError> {
-        // Check first, so that no lock is written into the wrong kind of store.
+        // Refuse a cluster's bucket prefix before taking the lock, so that no lock object is written there.
         self.refuse_bucket().await?;
         retention.split(self.list().await?, now())?;
         let lock = RepositoryLock::store(&self.direct, self.outage_retry(), LockPurpose::Prune).await?;

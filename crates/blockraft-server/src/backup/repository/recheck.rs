@@ -101,7 +101,8 @@ impl Repository {
                 copies.next_if(|entry| entry.group == group)?
             {
                 listed += 1;
-                // Check the indexed blocks too, because a scan of the pack stops at a damaged length field.
+                // Also verify each block at the offset that the index gives. The scan above may have missed it, because
+                // a scan of the pack stops at a damaged length field.
                 let body = bytes.get(offset as usize..entry.end() as usize);
                 if intact.contains(&(name, offset, length)) || body.is_some_and(|body| name.names(body)) {
                     intact.insert((name, offset, length));
@@ -133,7 +134,8 @@ async fn read_pack(
         Err(error) if on_unreadable == UnreadablePackPolicy::DropBlocks && may_be_damage(&error) => {}
         result => return result.map(Option::unwrap_or_default),
     }
-    // Treat the pack as damaged only if the store can serve another object, and a second read of the pack fails too.
+    // The pack couldn't be read. To rule out an outage, treat it as damaged only if the store can serve another object,
+    // and a second read of the pack fails too.
     read(store, &pack.id.index_key(), 0..1).await?;
     match read(store, &key, 0..pack.bytes).await {
         Err(error) if may_be_damage(&error) => Ok(Bytes::new()),

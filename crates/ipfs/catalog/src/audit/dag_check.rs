@@ -23,8 +23,8 @@ pub struct DagCheck {
     followed: [BTreeSet<DagNodeId>; 2],
     /// The ancestors whose links are still on the `ahead` stack, each with the stack index at which its links begin.
     path: Vec<(DagNodeId, usize)>,
-    /// The parents that were on `path` when a generation of `followed` was dropped. They are never forgotten, since
-    /// revisiting them would multiply the work.
+    /// The DAG nodes that were on the current `path` when the walk forgot its older visited nodes (in `followed`) to
+    /// limit memory. These stay marked as visited, since revisiting them would multiply the work.
     kept: BTreeSet<DagNodeId>,
     pub(crate) half_max: usize,
     lost: BTreeSet<Multihash>,

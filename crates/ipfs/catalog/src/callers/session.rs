@@ -41,8 +41,8 @@ impl Session {
     pub(crate) fn meet(&mut self, request_id: &RequestId, index: LogIndex) -> (SessionLookup, usize) {
         self.last_used = index;
         let before = self.settled.len();
-        // Cap at the request's own sequence number, so that an inconsistent request id can't discard the outcome that
-        // it asks for.
+        // Advance the sequence number below which outcomes are discarded. Cap it at the request's own number, so that
+        // an inconsistent request id can't discard the outcome that it asks for.
         self.first_unanswered = self.first_unanswered.max(request_id.first_unanswered.min(request_id.sequence));
         while let Some(acknowledged) = self.settled.first_entry().filter(|first| *first.key() < self.first_unanswered) {
             acknowledged.remove();

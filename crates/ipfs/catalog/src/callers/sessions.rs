@@ -167,7 +167,8 @@ impl<'a> SessionTableOverlay<'a> {
     /// Stores the outcome of a command that was executed for the first time in its session, so that a retry gets the
     /// same outcome.
     pub(crate) fn settle(&mut self, request_id: &RequestId, settled: RecordedOutcome) {
-        // The session may be gone: if the command opened a new session, that may have evicted the command's own.
+        // Store nothing if the command's session is gone: a command that opens a new session may thereby evict the
+        // session that it was sent in.
         let Some(session) = self.session(&request_id.session) else { return };
         if session.settled.insert(request_id.sequence, settled).is_none() {
             self.changed.outcomes += 1;

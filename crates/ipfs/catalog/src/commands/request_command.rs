@@ -24,8 +24,9 @@ use crate::references::reference::ReferenceChange;
 /// A command that represents an entire client request. The variants after `RaiseVersion` need at least
 /// [`ClusterVersion::Upkeep`].
 ///
-/// Each rule that depends on the state of a pin is decided when the command is applied. With a request id, a repetition
-/// has no effect and gets the outcome of the first execution; a repeated `AddPin` reports the pin's current state.
+/// Checks that depend on a pin's state are made when the command is applied, not when it is proposed. With a request
+/// id, a repetition has no effect and gets the outcome of the first execution; a repeated `AddPin` reports the pin's
+/// current state.
 ///
 /// The cost of applying a command grows with the number of pins that have the same root.
 ///

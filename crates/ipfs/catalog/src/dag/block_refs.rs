@@ -82,8 +82,8 @@ impl SnapshotBlockRefs {
         self.encode_as(BLOCK_REFS_VERSION)
     }
 
-    /// Encodes the record for a snapshot that contains gradual pins. `holders` includes those pins, so this encoding
-    /// tells the receiver to require their records too.
+    /// Encodes the record for a snapshot that contains gradual pins. The count in `holders` includes those pins, so a
+    /// distinct version byte tells the receiver that the snapshot must contain their records too.
     pub(crate) fn encode_with_gradual_pins(&self) -> Bytes {
         self.encode_as(GRADUAL_VERSION)
     }

@@ -58,7 +58,8 @@ impl<T: Table> CatalogReader<T> {
             match target(format!("{SETTINGS}{PIN_EXPIRY_PAUSED}"))?.map(|head| head.record::<SettingHeadRecord>()) {
                 None | Some(Ok(SettingHeadRecord { value: None, .. })) => false,
                 Some(Ok(SettingHeadRecord { value: Some(runs), .. })) => {
-                    // Read only the first part of each run, because a valid value of this setting fits in one part.
+                    // A setting's text is stored as chunks, each split into parts. Read only the first part of each
+                    // chunk, because a valid value of this setting fits in one part.
                     let texts = runs.iter().map(|run| Ok(run.join(target(run.part_name(PIN_EXPIRY_PAUSED, 0))?)));
                     texts.collect::<Result<Option<String>, ReadRowError>>()?.as_deref() != Some("false")
                 }

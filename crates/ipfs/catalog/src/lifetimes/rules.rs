@@ -100,8 +100,8 @@ impl PinRules<'_, '_> {
         let is_plain = self.gradual.owner().is_none() && request.name.as_str().is_empty();
         let has_immediate = is_plain && self.dag.has_pin(root.vertex, mode)?;
         if has_immediate && expires.is_some() {
-            // An immediate pin has no record in which to store an expiry, so an equivalent complete gradual pin
-            // replaces it.
+            // An immediate pin has no record in which to store an expiry. So remove it, and set the expiry on an
+            // equivalent complete gradual pin; refuse if there is none.
             if !pins.iter().any(|(_, pin)| pin.phase == PinPhase::Complete) {
                 return Ok(DagOutcome::PinIncomplete);
             }
@@ -153,7 +153,8 @@ impl PinRules<'_, '_> {
                 whole.extend(is_complete.then_some(pin.root));
             }
         }
-        // Completing the new version pin above may have scheduled this function to run again, which is unnecessary.
+        // Completing the new version's pin above may have marked this reference for another `keep_versions` call. Clear
+        // the mark, since its versions are now up to date.
         self.gradual.reviewed = None;
         self.retain(&name, Some(&retention), &surplus)
     }

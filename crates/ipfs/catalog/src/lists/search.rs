@@ -85,7 +85,8 @@ impl PinSearch<'_> {
         let from = from.max(first.to_be_bytes().to_vec());
         let mut found = Vec::new();
         let mut looks = limit;
-        // Both branches read one index entry more than the page examines, to learn whether another page follows.
+        // With or without the name index, read one index entry more than the page examines, to learn whether another
+        // page follows.
         if let Some(name) = query.indexed_name() {
             found = ranks(view, &named(keys, owner, name), &from, last, looks + 1)?;
         } else {

@@ -56,8 +56,9 @@ impl OwnerChange {
 /// Whether `import` may belong to `upload`, which must have an odd id. `announced` is the log index at which one of the
 /// upload's blocks was last charged.
 pub(crate) fn may_keep(import: ImportId, upload: u64, announced: LogIndex) -> bool {
-    // Check whether the upload id was derived from an import id. Release 0.4.0 logged random upload ids, whose high
-    // bits are almost never the index of an earlier entry.
+    // If the upload id was derived from an import id, its high bits are a log index, and only that import matches.
+    // Release 0.4.0 logged random upload ids instead, whose high bits are almost never the index of an earlier entry;
+    // for those, any import opened by `announced` may match.
     let names_import = (1..=announced.0).contains(&(upload >> IMPORT_NUMBER_BITS));
     if names_import { OwnerChange::upload_of(import) == upload } else { import.opened <= announced }
 }

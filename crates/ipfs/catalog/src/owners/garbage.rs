@@ -123,6 +123,6 @@ impl GradualPinOverlay {
     }
 }
 
-/// The maximum number of sessions in a block's `SoleUploaderRecord`. A node uses one session at a time for all uploads
-/// of owners. The number is part of the format.
+/// The maximum number of sessions in a block's `SoleUploaderRecord`. Few are needed, because a node uses one session at
+/// a time for all uploads of owners. The number is part of the format.
 const SESSIONS_MAX: usize = 16;

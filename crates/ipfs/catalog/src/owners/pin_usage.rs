@@ -97,7 +97,8 @@ impl GradualPinOverlay {
             let Some((owner, _)) = OwnerUsage::of_pin(&pin) else { return Ok(()) };
             let key = RootPinSizeCounts::key(keys, owner, &pin.root);
             let mut sizes = RootPinSizeCounts::default();
-            // If the record exists, an earlier pin in this scan has already added this root's size to the usage.
+            // Count each root once per owner: if its `RootPinSizeCounts` record exists, an earlier pin in this scan has
+            // already added the root's size to the owner's usage.
             if !this.store.has(view, &key)? {
                 this.each(view, &keys.roots_by(&pin.root, owner), |this, id| {
                     this.add_size(view, &decode(id).map_err(damaged)?, &mut sizes)
@@ -159,8 +160,8 @@ impl GradualPinOverlay {
             return Ok(sizes);
         }
         let mut sizes = RootPinSizeCounts::default();
-        // Without a stored record there is at most one other pin, and the pin `id` may have two keys while it is being
-        // renamed, so three keys are enough.
+        // Without a stored record, the owner has at most one pin of this root besides `id`. The pin `id` may have two
+        // keys in the index of roots while it is being renamed, so reading three keys is enough.
         for (_, other) in self.page(view, &self.store.keys.roots_by(root, owner), None, 3)? {
             let other: PinId = decode(&other).map_err(damaged)?;
             if other != id {

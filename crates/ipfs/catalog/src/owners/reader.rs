@@ -279,8 +279,9 @@ impl<T: Table> CatalogReader<T> {
                 free_bytes,
             ) {
                 None => return Ok(true),
-                // The root is already pinned, so the pin didn't stop at a new block: it stopped because its existing
-                // bytes didn't fit, and now they do.
+                // The pin is marked as stopped at its root, which it already protects. So it didn't stop at a new
+                // block, but because the bytes that it had already pinned exceeded the quota. Now they fit, so it may
+                // continue.
                 Some(_) if pin.blocks > 0 && **name == pin.root.multihash => return Ok(false),
                 Some(budget) => free_bytes = budget,
             }

@@ -358,8 +358,9 @@ impl GradualPinOverlay {
         if pin.holding == HoldMode::Private {
             self.private_step(dag, id, &mut pin, owner.and_then(|owner| owner.free_bytes()))?;
         } else if owner.is_some_and(|owner| owner.exceeds_quota()) {
-            // The pin was created before the quota was set, so it can't compute the cost of each block. Stop it at its
-            // root while the owner is over quota.
+            // A pin that shares its records with other pins, as one created before the quota was set does, can't
+            // compute what each block costs. So stop it entirely while the owner is over quota, and record its root as
+            // the stopping point.
             pin.stopped_at = Some(pin.root.multihash.into());
         } else {
             SharedHoldPinStep::new(&mut self.store, &mut self.shares, dag, *id, &mut pin, self.limits).take()?;
@@ -504,8 +505,8 @@ impl GradualPinOverlay {
         Ok(links.as_slice().len())
     }
 
-    /// Releases a DAG node, and queues its pinned children for release in the same step, because its links may be
-    /// deleted afterwards. Returns the number of links.
+    /// Releases a DAG node, and queues its pinned children for release. Both happen in the same step, because once the
+    /// node is released, its block and links may be deleted. Returns the number of links.
     fn give_back(
         &mut self,
         dag: &mut DagRecordOverlay<'_>,

@@ -245,8 +245,8 @@ impl GradualPin {
     /// Whether the pin waits for missing blocks. Otherwise the pin is removed when its request fails.
     #[must_use]
     pub fn waits_for_blocks(&self) -> bool {
-        // Pins created by `OpenPin` always wait, but have no `waits` flag, so recognize them by their lack of
-        // attributes.
+        // Pins created by `OpenPin` always wait, but don't have the `waits` flag set. Recognize them by their private
+        // hold mode and their lack of a CID version and creation time.
         self.terms.waits
             || (self.terms.version.is_none() && self.holding == HoldMode::Private && self.created.is_none())
     }
@@ -275,7 +275,8 @@ impl GradualPin {
     /// can share its DAG.
     #[must_use]
     pub fn needs_converting(&self) -> bool {
-        // A pin of a single DAG node isn't converted, because it has no subgraph to share.
+        // A pin of a single DAG node needs no conversion to `HoldMode::Shared`, because it has no subgraph that other
+        // pins could share.
         self.phase == PinPhase::Complete
             && self.vertices > 1
             && matches!(self.holding, HoldMode::Private | HoldMode::Converting)
@@ -303,8 +304,8 @@ impl PinFrontier {
         }
     }
 
-    /// Returns the queue that this step processes. If only DAG nodes with missing data remain and all have been
-    /// retried, starts another pass over them.
+    /// Returns the work queue that the pin's next step processes. If only DAG nodes with missing blocks or links
+    /// remain, and all have been retried, starts another pass over them.
     pub(crate) const fn begin_step(&mut self) -> PinFrontierPart {
         if self.ahead == 0 && self.is_round_over() {
             self.missed = 0;

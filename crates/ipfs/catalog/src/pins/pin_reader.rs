@@ -332,7 +332,8 @@ pub(crate) fn holders_in(
         items.extend(pins.into_iter().map(|id| (id, dag_node.codec)).filter(|hold| after < Some(*hold)));
     }
     items.sort();
-    // A pin that is being converted can appear twice: once for its private record and once for the shared one.
+    // A pin that is being converted to `HoldMode::Shared` can appear twice: once for its own record of the block, and
+    // once for the record shared between pins.
     items.dedup();
     items.truncate(limit);
     let next = items.last().copied().filter(|_| items.len() == limit);

@@ -78,8 +78,8 @@ impl PinRules<'_, '_> {
         }
         match self.add(position, new_id, request, HoldMode::Shared)? {
             DagOutcome::PinOpened { pin } | DagOutcome::PinExists { pin } | DagOutcome::AlreadyPinned { pin } => {
-                // One step may not complete the pin: if links were recorded for the block earlier, they are kept and
-                // must be followed.
+                // Run the pin's first step. That normally completes it, unless links were recorded for the block
+                // earlier: those are kept, and need further steps.
                 match self.advance(&pin)? {
                     DagOutcome::PinComplete => Ok(DagOutcome::PinComplete),
                     DagOutcome::OverQuota => self.abandon(&pin, &request.notes).map(|_| DagOutcome::OverQuota),
@@ -131,8 +131,8 @@ impl PinRules<'_, '_> {
         match pin.phase {
             PinPhase::Complete => Ok(DagOutcome::PinComplete),
             PinPhase::Filling if pin.terms.waits || pin.notes != *notes => {
-                // The pin stays for another request, but the failed request's instruction to remove the direct pin no
-                // longer applies.
+                // Keep the pin, because another request may rely on it. But cancel the failed request's instruction to
+                // remove the root's direct pin once this pin is complete.
                 pin.terms.replaces_direct = None;
                 self.gradual.set_pin(self.dag, id, &pin)?;
                 Ok(DagOutcome::PinIncomplete)
@@ -142,8 +142,9 @@ impl PinRules<'_, '_> {
     }
 
     pub(crate) fn replace(&mut self, old: &PinId, new: &PinId) -> Result<DagOutcome, ReadRowError> {
-        // Don't release `old` if its replacement was cancelled. A node may have proposed this command before the
-        // catalog began to track cancellations.
+        // Don't release `old` if its replacement by `new` was cancelled, as happens when a client requests `old` again.
+        // Check that here, because a node may have proposed this command before the catalog began to track
+        // cancellations.
         if self.gradual.pin(self.dag, old)?.is_some_and(|pin| !pin.claims.allow(*new))
             && self.gradual.pin(self.dag, new)?.is_some_and(|pin| pin.notes.replaced_pin().is_some())
         {

@@ -99,7 +99,8 @@ fn chain(
 }
 
 /// Whether the pin `successor`, whose record is `record`, may still release `old`, whose cancellation state is
-/// `claims`. If `successor` continues a replacement that another pin began, that pin's age is used.
+/// `claims`. If `successor` continues a replacement that another pin began, a cancellation is checked against the id of
+/// that earlier pin instead.
 fn has_claim(successor: PinId, record: Option<&GradualPin>, old: PinId, claims: PinReplacementClaims) -> bool {
     let first = record.and_then(|pin| pin.notes.first_claimant(old));
     claims.renewed == Some(successor) || claims.allow(first.unwrap_or(successor))

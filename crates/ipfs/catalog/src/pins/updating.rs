@@ -109,8 +109,8 @@ impl GradualPin {
             pin.notes = pin.notes.with_meta(meta);
         }
         if let Some(owner) = update.new_owner.as_ref().filter(|owner| **owner != self.owner) {
-            // Also reset the state that belongs to the former owner. In particular, its request must not remove a
-            // direct pin of the new owner.
+            // The pin changes owner, so also reset the state that belongs to the former owner. In particular, the
+            // former owner's request must not remove a direct pin of the new owner.
             pin.owner = owner.clone();
             pin.stopped_at = None;
             pin.terms.replaces_direct = None;

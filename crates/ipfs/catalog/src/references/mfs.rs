@@ -52,8 +52,8 @@ impl MfsCommit {
 /// The reference that points to the MFS root.
 pub const MFS_REFERENCE: &str = ReservedReferenceKind::MfsRoot.prefix();
 
-/// The name of MFS pins. Listings and removals by root skip these pins. A command line can't contain the name's first
-/// byte (NUL), so no user's pin has this name.
+/// The name of MFS pins. Pin listings, and unpinning by root CID, skip these pins. A command line can't contain the
+/// name's first byte (NUL), so no user's pin has this name.
 pub const MFS_PIN: &str = "\0blockraft/files";
 
 impl Label {

@@ -73,6 +73,6 @@ impl PinRules<'_, '_> {
     }
 }
 
-/// The maximum number of steps that an MFS commit runs for the new pin, and again for the release of the old one. The
-/// number is part of the format.
+/// The maximum number of pinning steps that an MFS commit runs for the new root's pin, and of release steps for the old
+/// root's pin. The number is part of the format: all replicas must run the same steps.
 const STEPS_MAX: usize = 3;

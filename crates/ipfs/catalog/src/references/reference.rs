@@ -64,7 +64,7 @@ impl Label {
         if ReservedReferenceKind::covers(self.as_str()) {
             return None;
         }
-        // Hash the name, because a name of maximum length would leave no space for the prefix.
+        // Hash this reference's name, because a name of maximum length would leave no space for `TIMES_PREFIX`.
         Self::new(format!("{}{}", Self::TIMES_PREFIX, Multihash::of(HashCode::Sha2_256, self.as_str().as_bytes()))).ok()
     }
 }

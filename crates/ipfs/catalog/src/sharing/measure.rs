@@ -70,8 +70,8 @@ fn base_of(shares: &SharedHoldsView<'_>, root: DagNodeId) -> Result<Option<Gradu
             samples += 1;
             recent_pins_above(shares, dag_node)?.into_iter().for_each(|id| *votes.entry(id).or_default() += 1);
         }
-        // Stop at shared DAG nodes, but always descend below the root: other pins that refer to the root may not have
-        // an exact size either.
+        // Don't descend below a DAG node with several referrers, which was just sampled. The root is an exception: the
+        // other pins that refer to it may not have an exact size either.
         if share.is_parent() && (share.referrers() == 1 || dag_node == root) {
             ahead.extend(shares.links(&dag_node)?.as_slice());
         }
@@ -243,8 +243,8 @@ impl DagMembership {
                 }
                 came_from.insert(parent, child);
                 if self.inside.contains(&parent) {
-                    // Cache the children of every DAG node on the path as part of the DAG, since they are likely to be
-                    // queried next.
+                    // This ancestor is in the DAG, so the path from it down to `start` is too. Cache the children of
+                    // each DAG node on that path as inside the DAG, since they are likely to be queried next.
                     while let Some(child) = came_from.remove(&parent) {
                         self.inside.extend(shares.links(&parent)?.as_slice());
                         parent = child;

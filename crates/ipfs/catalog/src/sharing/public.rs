@@ -113,8 +113,8 @@ impl PublicPinSearch<'_> {
                 return Ok(Some(true));
             }
         }
-        // Immediate pins leave no per-block record, so infer them from a surplus in the pin count. They have no name or
-        // owner, so they are public only if all pins are.
+        // Immediate pins (those made by a single command) leave no per-block record, so one exists if the block's pin
+        // count exceeds the records found. Such pins have no name or owner, so they are public only if all pins are.
         let has_immediate = ((holders.len() + held.len()) as u64) < block_refs.holders;
         Ok((is_whole && holds.len() < width).then_some(has_immediate && !self.blocks.needs_mark))
     }

@@ -60,7 +60,8 @@ impl<'run, 'view> SharedHoldPinStep<'run, 'view> {
 
     /// Runs the step. The pin has no work left if its `frontier` is empty afterwards.
     pub(crate) fn take(mut self) -> Result<(), ReadRowError> {
-        // Finish a conversion before starting a release, because both use the pin's single work queue.
+        // If the pin's private records are being converted to shared ones, finish that before starting a release,
+        // because both use the pin's single work queue.
         if self.pin.holding == HoldMode::Converting {
             self.walk(Self::convert)?;
             self.drain_visited(Self::seal)?;
@@ -184,8 +185,8 @@ impl<'run, 'view> SharedHoldPinStep<'run, 'view> {
             if below.is_whole() {
                 self.count(link, &mut below)?;
             } else {
-                // Skip the duplicate check for a new record: every DAG node in this pin's queues already has a
-                // `DagNodeHoldRecord`.
+                // Queue the child unless it is already in one of this pin's work queues. A child whose
+                // `DagNodeHoldRecord` was just created can't be, so skip that check for it.
                 self.discover(
                     link,
                     if is_new {
@@ -278,8 +279,8 @@ impl<'run, 'view> SharedHoldPinStep<'run, 'view> {
     }
 
     /// Adds a protected DAG node to the pin's size. Marks the size as inexact if the pin skips the DAG node's
-    /// descendants, if a newer pin has overwritten `counted_by`, or if the pin may have counted the block under another
-    /// codec.
+    /// descendants, if a newer pin has overwritten `counted_by` (the mark that prevents counting a DAG node twice), or
+    /// if the pin may have counted the block under another codec.
     fn count(&mut self, dag_node: &DagNodeId, share: &mut DagNodeHoldRecord) -> Result<(), ReadRowError> {
         let mark = Some(self.id);
         if share.counted_by == mark {

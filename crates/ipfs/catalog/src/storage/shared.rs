@@ -17,10 +17,10 @@ use parking_lot::{Mutex, MutexGuard};
 pub(crate) struct SharedCatalog<T> {
     table: T,
     progress: Mutex<ApplyProgress>,
-    /// The index of the entry that opened the newest open import; 0 if no open import needs the age of existing blocks
-    /// to be reset.
+    /// The index of the entry that opened the newest open import; 0 if no open import needs the garbage collection age
+    /// of existing blocks to be reset.
     ///
-    /// Never lower than the value implied by the table's current contents.
+    /// This in-memory copy is never lower than the value implied by the table's current contents.
     newest_import: AtomicU64,
     /// The index of the entry with the first `CollectOlder`; 0 until then. Set before that entry's changes are written
     /// to the table.
@@ -98,8 +98,8 @@ impl<T: Table> SharedCatalog<T> {
         self.newest_import.store(newest.unwrap_or(LogIndex::ZERO).0, Ordering::SeqCst);
     }
 
-    /// The index of the entry with the first `CollectOlder`. Call it after reading block records, so that the result is
-    /// at least as recent as they are.
+    /// The index of the entry with the first `CollectOlder` (garbage collection) command; `None` if there was none yet.
+    /// Call this after reading block records, so that the result is at least as recent as they are.
     pub(crate) fn collects_since(&self) -> Option<LogIndex> {
         Some(LogIndex(self.collects_since.load(Ordering::SeqCst))).filter(|since| *since != LogIndex::ZERO)
     }

@@ -77,8 +77,8 @@ impl TieringRecordOverlay {
                     .destination = Some((id, address));
             }
             (TieringChange::EndMove(since), TierPhase::Attached) if since == tier.since => {
-                // Switch to the destination's id, so that commands from background tasks that still write to the old S3
-                // prefix are rejected.
+                // The move to another S3 prefix is done. Switch to the destination's attachment id, so that commands
+                // from background tasks that still write to the old prefix are rejected.
                 let Some(moved) = tier.moved() else { return Ok(false) };
                 *tier = BucketTier { is_in_doubt: true, checkpoint_wanted: now, ..moved };
                 tier.reports.iter_mut().for_each(|report| report.trouble = None);
@@ -195,7 +195,7 @@ impl TieringRecordOverlay {
                 Some(TierLocation::Packed { pack, .. }) if pack == id => continue,
                 Some(TierLocation::Packed { needed, .. }) => {
                     // The block is moving out of another pack, which can be deleted only once a newer checkpoint
-                    // exists.
+                    // exists. So mark the existing checkpoints as outdated.
                     self.outdate_checkpoints();
                     needed
                 }
@@ -255,8 +255,9 @@ impl PackRecord {
         if self.state != PackState::Open {
             return self;
         }
-        // If some written blocks weren't assigned to this pack, they may have been deleted even before it was reserved.
-        // So assume that it has contained deleted data from the start.
+        // If the pack has fewer live blocks than were written to it, the others may have been deleted even before the
+        // pack was reserved. So assume that it has contained deleted data since its reservation, whose position is the
+        // pack's id.
         let dead_since = (self.live != self.written).then_some(self.id);
         Self { state: PackState::Sealed, changed: now, dead_since, ..self }
     }

@@ -93,7 +93,8 @@ impl CatalogExport<'_> {
                     (DumpPageContent::Rows(page.rows), Some(next))
                 }),
                 DumpCursor::Records(after) => self.pins(after.as_deref(), LIST_LIMIT_MAX).map(|mut page| {
-                    // Dumps omit the tiered storage records. They come last, so end the dump at the first one.
+                    // Dumps omit the tiered storage records. These sort after all other records, so end the dump at the
+                    // first one.
                     let tier = page.records.iter().position(|record| *record.name == [RecordKind::Tier.name()]);
                     page.records.truncate(tier.unwrap_or(usize::MAX));
                     let next = page.next.filter(|_| tier.is_none());

@@ -55,8 +55,8 @@ impl ParsedCid {
     pub(crate) fn from_text(text: &str) -> Result<Self, ParseCidError> {
         match text.parse() {
             Ok(cid) => Ok(Self::Known(cid)),
-            // Only the multihash was rejected, so retry as a foreign CID. This error implies that the text is short
-            // enough to decode, and in a known base.
+            // Only the multihash is unsupported, so decode the text again to keep it as an `UnsupportedHashCid`. This
+            // error implies that the text is short enough to decode, and in a known base.
             Err(ParseCidError::Multihash(refusal)) => match multibase::decode(text) {
                 Ok((_, bytes)) => Self::from_bytes(&bytes),
                 Err(_) => Err(ParseCidError::Multihash(refusal)),

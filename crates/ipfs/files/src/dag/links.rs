@@ -109,8 +109,8 @@ pub fn links(codec: Codec, bytes: &[u8], limits: LinksLimits) -> Result<Vec<Cid>
 pub fn stored(mut cids: Vec<Cid>, limits: LinksLimits) -> Result<Vec<Cid>, ReadLinksError> {
     let mut found = Vec::new();
     cids.reverse();
-    // The work is bounded although the loop adds to `cids`: the links inside an identity CID are together shorter than
-    // that CID.
+    // This loop ends although it adds to `cids`: it replaces an identity CID by the links inside it, which are together
+    // shorter than that CID.
     while let Some(cid) = cids.pop() {
         match cid.target() {
             CidTarget::Stored(_) => found.push(cid),

@@ -420,8 +420,8 @@ impl DagWalk {
         }
         let found = match (links(cid.codec(), bytes, self.options.links), self.options.unknown_codecs) {
             (Ok(found), _) => found,
-            // Treat an invalid dag-jose block as a leaf too, because earlier releases export such blocks whatever their
-            // bytes are.
+            // Under this policy a block of an unknown codec has no links. Treat an invalid dag-jose block the same way,
+            // because earlier releases export such blocks whatever their bytes are.
             (Err(ReadLinksError::UnknownCodec { .. } | ReadLinksError::DagJose(_)), UnknownCodecPolicy::Leaves) => {
                 Vec::new()
             }

@@ -102,7 +102,8 @@ impl FileCache {
     /// The cache file can't be written. Its previous content is then unchanged.
     pub async fn save(self) -> io::Result<()> {
         offload(move || {
-            // Records age only in runs that add records, since only those make the cache grow.
+            // Count this run against the cached files that it didn't see only if it added files, since only such runs
+            // make the cache grow.
             let step = u8::from(!self.added.is_empty());
             let mut records = self.added;
             for (key, record) in self.known {
@@ -131,7 +132,8 @@ impl FileCache {
         let changed = i128::from(status.ctime()) * 1_000_000_000 + i128::from(status.ctime_nsec());
         let is_coarse = status.ctime_nsec() % 10_000_000 == 0;
         let is_settled = changed + if is_coarse { COARSE_TICK } else { FINE_TICK } < self.opened;
-        // Omit the top directory's name, because snapshots of one directory have different names.
+        // Leave the top directory's name out of the cache key, so that file system snapshots of one directory, which
+        // have different names, share their keys.
         let below = found.in_tree.slice(found.in_tree.iter().position(|byte| *byte == b'/').unwrap_or(0)..);
         let key_of = |path: &Bytes| {
             let file = (path, status.ino(), bytes, found.own, changed);
@@ -235,8 +237,8 @@ const MISSED_MAX: u8 = 3;
 
 const ASKED_AT_ONCE: usize = 1_024;
 
-/// The interval in nanoseconds within which a file system may give two changes the same timestamp: two kernel ticks, or
-/// FAT's coarse resolution.
+/// The interval in nanoseconds within which a file system may give two changes the same timestamp: two kernel ticks for
+/// `FINE_TICK`, and FAT's resolution for `COARSE_TICK`.
 const FINE_TICK: i128 = 20_000_000;
 const COARSE_TICK: i128 = 2_000_000_000;
 

@@ -280,8 +280,8 @@ impl<'a> MfsDraft<'a> {
     async fn insert_written(&mut self, written: &WrittenFile) -> Result<(), MfsError> {
         let WrittenFile { path, options, before, after, bytes } = written;
         let now = self.file_to_write(path, *options).await?;
-        // A truncating write depends only on the old file's mode and on whether it stores a modification time. If those
-        // are unchanged, a concurrent change doesn't conflict with it.
+        // Check whether a concurrent change to the file conflicts with this write. A truncating write depends only on
+        // the old file's mode and on whether it stores a modification time, so it conflicts only if those have changed.
         let lasting = |file: &MfsStat| (file.metadata.mode, file.metadata.modified.is_some());
         if now.cid == before.cid || (options.truncate && lasting(&now) == lasting(before)) {
             return self.tree.set(path, Some(after)).await;

@@ -289,7 +289,8 @@ impl MfsFileWriter<'_> {
         }
         let sum = message.block_sizes.iter().try_fold(open.own_bytes(), |sum, size| sum.checked_add(*size));
         let is_consistent = sum == Some(open.size());
-        // Also reject sizes above `i64::MAX`, so that adding the written bytes can't overflow a `u64`.
+        // Reject a node whose sizes disagree with each other or with its parent. Reject sizes above `i64::MAX` too, so
+        // that adding the written bytes can't overflow a `u64`.
         if !is_consistent || said.is_some_and(|said| said != open.size()) || i64::try_from(open.size()).is_err() {
             return Err(ReadFileError::Size { cid: cid.clone() }.into());
         }

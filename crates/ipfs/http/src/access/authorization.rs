@@ -12,9 +12,11 @@ pub(crate) fn bearer(headers: &HeaderMap) -> Option<&str> {
     credentials(headers.get(AUTHORIZATION)?.to_str().ok()?, "bearer")
 }
 
-/// Whether the client may have meant to send an owner's token. Such a request must never count as one without a token.
+/// Whether the client may have meant to send an owner's (tenant's) token, even a malformed one. Such a request must
+/// never be served as if it had no token.
 ///
-/// Other credentials don't match: pinning clients insist on sending some token, and proxies forward their own passwords.
+/// Returns `false` for unrelated credentials: pinning clients insist on sending some token, and proxies forward their
+/// own passwords.
 fn may_be_of_owner(request: &Parts) -> bool {
     let Parts { headers, uri, .. } = request;
     headers.get_all(AUTHORIZATION).iter().any(|value| resembles_owners(&String::from_utf8_lossy(value.as_bytes())))

@@ -105,7 +105,8 @@ impl RequestSlots {
             return self.refusal();
         };
         let needs_transfer_slot = !is_upload && request.method() != Method::HEAD;
-        // Never replace the response to a write with status 429, which would hide that the write has completed.
+        // A large response that gets no transfer slot is replaced by status 429 below. Never do that to a write,
+        // because it would hide that the write has completed.
         let may_refuse = !may_write(&request);
         let mut response = next.run(request.map(|body| upload.watch_upload(body))).await;
         let length = length(&response);

@@ -96,14 +96,14 @@ impl ResponseBuffers {
         let body = match (filled, effect) {
             (Ok(()), _) => Body::from(bytes),
             (Err(truncation), RequestMutability::Reads) => return self.refusal(truncation),
-            // Send the buffered output, which reports the completed writes and the failure. Declare one byte more than
-            // is sent, so that the client sees a truncated response.
+            // The command failed partway. Send its buffered output, which reports the completed writes and the failure.
+            // Declare one byte more than is sent, so that the client sees a truncated response.
             (Err(BufferTruncationCause::Failed(error)), RequestMutability::Writes) => {
                 head.headers.insert(CONTENT_LENGTH, (bytes.len() + 1).into());
                 streamed(stream::iter([Ok(bytes), Err(error)]))
             }
-            // Stream the rest, because an error response would hide the writes that have completed. A later failure is
-            // reported in the output's last line.
+            // The response is too long to buffer, so stream the rest: an error response would hide the writes that have
+            // completed. A later failure is reported in the output's last line.
             (Err(BufferTruncationCause::TooLong), RequestMutability::Writes) => {
                 Body::from_stream(stream::iter([Ok(bytes)]).chain(rest))
             }
@@ -129,8 +129,9 @@ impl ResponseBuffers {
             if buffer.bytes.len() > SHORT_BYTES && buffer.overdraft.is_none() && self.budget.spare() == 0 {
                 match effect {
                     RequestMutability::Reads => buffer.overdraft = Some(self.acquire_overdraft(stall).await),
-                    // An upload may take hours, so it must not hold the overdraft permit. Let its response grow instead
-                    // until twice the budget is in use.
+                    // An upload may take hours, so it must not hold the only permit to exceed the memory budget
+                    // (`overdraft`). Instead, let its response grow without the permit until twice the budget is in
+                    // use.
                     RequestMutability::Writes if self.budget.used() / 2 < self.budget.total() => {}
                     RequestMutability::Writes => return Err(BufferTruncationCause::TooLong),
                 }
@@ -141,8 +142,8 @@ impl ResponseBuffers {
         Ok(())
     }
 
-    /// Waits for the overdraft permit. If the response that has it is stalled, it is aborted as it would be for a
-    /// request slot, whichever client it belongs to.
+    /// Waits for the single permit that lets a buffered response exceed the memory budget. If the response that holds
+    /// the permit is stalled, it is aborted to free the permit, whichever client it belongs to.
     async fn acquire_overdraft(&self, stall: &StallTracker) -> SlotPermit {
         let client = ClientShareKey::Address(Ipv4Addr::UNSPECIFIED.into());
         let claim = RequestSlotClaim { client, stalls: Some([StallTracker::default(), stall.clone()]) };

@@ -120,7 +120,8 @@ impl RequestSlotCounts {
             })
             .max_by_key(|(duration, ..)| *duration);
         let Some((duration, number, stalls)) = longest else { return false };
-        // Abort both the upload and the response: an upload isn't polled while its response is blocked.
+        // If the longest stall has lasted for `STALL_GRACE`, abort that request to free its slot. Abort both its upload
+        // and its response: an upload isn't polled while its response is blocked.
         let has_ended = duration >= STALL_GRACE && stalls.each_ref().map(StallTracker::end).contains(&true);
         if has_ended {
             self.remove(number);
@@ -161,8 +162,8 @@ impl Drop for SlotPermit {
         });
         if let Some((claim, _, waiter)) = next.and_then(|next| slots.waiters.remove(next)) {
             let slot = self.fair_slots.insert(&mut slots, claim);
-            // Unlock first: if the waiter was just cancelled, the permit is dropped here, and its `drop` takes the
-            // lock.
+            // Unlock before sending the permit to the waiter: if the waiter was just cancelled, the permit is dropped
+            // here, and its `drop` takes the lock.
             drop(slots);
             let _cancelled = waiter.send(slot);
         }

@@ -11,8 +11,8 @@ use tokio::time::{Instant, Sleep, sleep};
 
 use crate::connections::timeouts::HEADER_TIMEOUT;
 
-/// The deadline for a request's headers. A connection counts as idle until the headers are complete, so the number of
-/// the idle period identifies the request.
+/// The deadline for a request's headers. Each request gets a new deadline. A connection counts as idle until the
+/// headers are complete, so the timer tells requests apart by the sequence number of the connection's idle period.
 pub(crate) struct HeaderTimer {
     /// The sequence number of the connection's idle period for which `deadline` was set.
     period: Option<u64>,

@@ -35,8 +35,8 @@ impl<S: AsyncRead + Unpin> AsyncRead for ReadBudgetStream<S> {
         ready!(Pin::new(stream).poll_read(context, &mut short))?;
         let read = short.filled().len();
         buffer.advance(read);
-        // Grow the buffer only while ample memory is spare: idle connections keep their buffers, so these may take only
-        // half of the memory for read-ahead.
+        // The read filled the small buffer, so reserve memory for a large one, but only while ample memory is spare.
+        // Idle connections keep their buffers, so read buffers may take only half of the budget's share for read-ahead.
         if read == *short_bytes && budget.total() / 6 < budget.spare() {
             *reservation = budget.try_reserve(READ_BUFFER_BYTES_MAX);
         }

@@ -117,8 +117,8 @@ impl AsyncWrite for ClientSocket {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        // The connection may become idle now: a flush means that the layers above have written out all their buffered
-        // data.
+        // The connection may become idle now: a flush means that the HTTP and TLS layers have written out all their
+        // buffered data.
         self.handle.rest();
         Pin::new(&mut self.stream).poll_flush(context)
     }

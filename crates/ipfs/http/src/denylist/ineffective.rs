@@ -23,7 +23,8 @@ pub(super) fn advice(
             return Some("write an exception with * only at the end, and with %3F for ? and %23 for #");
         }
         let RuleSubject::Domain(domain) = RuleSubject::of_name(name) else { return None };
-        // A DNSLink name may contain underscores. A name without a dot is usually a key's label or a truncated key.
+        // Warn unless the name is a valid DNSLink domain, which may contain underscores. A name without a dot is
+        // usually a mistake: an IPNS key's label, or a truncated key.
         let is_valid = domain.contains('.') && host_name(&domain.replace('_', "-")).is_ok();
         return (!is_valid).then_some(NAME_ADVICE);
     }

@@ -33,8 +33,9 @@ impl<'a> RuleLine<'a> {
         let (first, rest) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
         let item = first.trim_start_matches('!');
         let words = || rest.split_whitespace().take_while(|word| *word != "#");
-        // Release 0.3.0 accepted any words after an `/ipns/` rule, so treat them as part of the path only where that
-        // can't make the line invalid.
+        // Words after the first may continue a path that contains spaces. Release 0.3.0 accepted any words after an
+        // `/ipns/` rule, so read them that way only where it can't make the line invalid: in a denial with a short
+        // remainder.
         let of_name = item.strip_prefix("/ipns/").filter(|_| item == first && rest.len() + 4 <= TAIL_BYTES_MAX);
         let path = item
             .strip_prefix("/ipfs/")

@@ -70,7 +70,8 @@ async fn directory(
     traversal: &PathTraversal,
     headers: ResponseHeaders,
 ) -> Result<Response, GatewayError> {
-    // Redirect to the path with a trailing slash, except for `go get`, which doesn't follow redirects.
+    // Redirect a directory's URL to the form with a trailing slash, except for `go get`, which doesn't follow
+    // redirects.
     if !gateway_request.is_directory() && gateway_request.query.get("go-get") != Some("1") {
         return Ok(add_slash(gateway_request));
     }

@@ -124,7 +124,8 @@ impl<A: BlockAccess> EntityBlocks<A> {
     }
 
     async fn next(&mut self) -> Result<Option<(Cid, Block)>, EntityError> {
-        // Cached blocks are ready without waiting, so a long run of repeated blocks would block the thread.
+        // Yield to other tasks now and then: cached blocks are ready without waiting, so a long run of repeated blocks
+        // would block the thread.
         consume_budget().await;
         if let Some(error) = self.failure.take() {
             return Err(error);
@@ -146,8 +147,8 @@ impl<A: BlockAccess> EntityBlocks<A> {
             self.memory = budget.reserve(wanted.len() * BLOCK_BYTES).await;
             self.fetch(name, &wanted).await.map_err(FetchError::from)?;
             self.memory.resize(self.ahead.values().map(|block| block.bytes().len()).sum());
-            // Reset the look-ahead to one block, or the reader would use a repeated block for several positions at
-            // once.
+            // The blocks are fetched, so let the file or directory reader request only one block at a time again.
+            // Otherwise it would use a repeated block for several positions at once.
             self.look_ahead(1);
         }
         let block = self.ahead.get(&name).ok_or_else(absent)?.clone();
@@ -156,7 +157,8 @@ impl<A: BlockAccess> EntityBlocks<A> {
             EntityReader::Directory(listing) => listing.give(&block),
             EntityReader::Block => {}
         }
-        // Advance the reader now, or it would keep the block in memory until its next step.
+        // Advance the file or directory reader past the block that it was just given, or it would keep that block in
+        // memory until its next step.
         self.failure = self.needed(1).err();
         Ok(Some((cid, block)))
     }

@@ -72,8 +72,8 @@ impl GatewayError {
         let list = match denial.list.as_deref() {
             None => "this node's own list",
             Some("") => "http_denylist",
-            // Show only the setting's key: a list's appended rules and its own blocks are stored under `KEY:PART`,
-            // which isn't a setting.
+            // Identify the denylist by the key of its setting. Strip the suffix from `KEY:PART`, under which a list's
+            // appended rules and its own blocks are stored, because that isn't a setting.
             Some(key) => key.split_once(':').map_or(key, |(key, _)| key),
         };
         Self::new(status, format!("{text}\ndenied by {list}"))

@@ -43,8 +43,8 @@ async fn dispatch(
         let may_be_linked = served.node.swarm().is_some() && linked_domain(&origin, &parts).is_some();
         if is_of_content.unwrap_or(may_be_linked) {
             let response = next.run(Request::from_parts(parts.clone(), body)).await;
-            // Treat a refusal like a missing DNSLink record: a private gateway refuses a load balancer's health check
-            // before it looks for the record.
+            // The health check gets this request if the host turns out to have no DNSLink site. Assume so after a 401
+            // or 403 too: a private gateway refuses a load balancer's request before it looks for the DNSLink record.
             let is_refused = matches!(response.status(), StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN);
             let is_unlinked = response.extensions().get::<MissingDnsLinkMarker>().is_some() || is_refused;
             if is_of_content.is_some() || !is_unlinked {

@@ -53,7 +53,8 @@ impl RequestOrigin {
     pub(crate) fn meaning<'a>(&'a self, hosts: &'a VirtualHosts, headers: &HeaderMap) -> Option<HostTarget<'a>> {
         let name = self.authority.host();
         hosts.find(name).or_else(|| {
-            // Check `Sec-Fetch-Dest` too: a script can change the user agent, but not that header.
+            // Detect a browser by `Sec-Fetch-Dest` as well as by its user agent: a script can change the user agent,
+            // but not that header.
             let is_browser = headers.contains_key("sec-fetch-dest")
                 || headers.get(header::USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"Mozilla/"));
             (is_browser && name.trim_end_matches('.').eq_ignore_ascii_case("localhost")).then_some(HostTarget::Domain)
@@ -107,7 +108,8 @@ fn label(root: &Cid) -> Result<String, GatewayError> {
 
 /// The redirect from `/ipfs/?uri=ipfs://…`, where browsers send such addresses; `None` for other requests.
 pub(crate) fn redirect_from_uri(uri: &Uri) -> Option<Result<Response, GatewayError>> {
-    // On any other path, the `uri` parameter is meant for the stored page, so leave it alone.
+    // Redirect only from `/`, `/ipfs` and `/ipns`. On any other path, the `uri` query parameter is meant for the stored
+    // page.
     if !matches!(uri.path().trim_end_matches('/'), "" | "/ipfs" | "/ipns") {
         return None;
     }

@@ -102,8 +102,8 @@ impl GatewayRequest {
             && gateway_request.path.names.is_empty()
             && !gateway_request.is_directory()
         {
-            // Refuse, because browsers would give a service worker from `/ipfs/CID` control over all content under
-            // `/ipfs/`.
+            // Refuse to serve a service worker script from `/ipfs/CID`, because browsers would give it control over all
+            // content under `/ipfs/`.
             return Err(GatewayError::new(
                 StatusCode::BAD_REQUEST,
                 "a service worker needs a path below a content root",

@@ -57,8 +57,8 @@ impl PinEntry {
             pin["name"] = json!(self.pin.ordered_name());
         }
         let mut info = self.info(offer);
-        // Report the current expiry in `info`: `meta` keeps the first requested one, which later requests may have
-        // changed.
+        // Report the pin's current expiry time in `info`. The one in `meta` is from the first request, and later
+        // requests may have changed it.
         if let Some(expires) = self.pin.expires.and_then(|time| date::rfc3339(i128::from(time) * 1_000_000)) {
             info["expires"] = expires.into();
         }

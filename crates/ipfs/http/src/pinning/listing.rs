@@ -46,8 +46,8 @@ struct NewestPins<'a> {
 pub(crate) async fn list(node: &Node, pins: &PinSet, filter: &PinListFilter) -> Result<PinListPage, PinningError> {
     let mut newest = NewestPins { node, filter, count: 0, entries: BTreeMap::new(), kept: 0 };
     if let Some(roots) = &filter.roots {
-        // An older pin matches both CID versions of its root. Remember the ids of the pins found, so that none is
-        // listed twice if the filter has both versions.
+        // A pin that doesn't record its root's CID version matches both the CIDv0 and the CIDv1. Remember the ids of
+        // the pins found, so that none is listed twice if the filter has both.
         let mut met = BTreeSet::new();
         for root in roots {
             for pin in pins.of(root).await? {
@@ -91,7 +91,8 @@ impl NewestPins<'_> {
             let page = pins.search(&query, after, limit, Consistency::Local).await?.value;
             for pin in page.items {
                 if let Some(total) = total.filter(|_| self.ends_before(&pin)) {
-                    // Report at least one more pin than was seen: pins may have been added since they were counted, and
+                    // The page is full, so take the number of matches from the counters instead of reading on. Report
+                    // at least one more pin than was seen: pins may have been added since they were counted, and
                     // clients rely on the count to decide whether to request another page.
                     self.count = earlier.saturating_add(total).max(self.count + 1);
                     return Ok(());

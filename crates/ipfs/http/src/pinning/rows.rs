@@ -92,8 +92,8 @@ pub(super) async fn remove(
     record.about(|| [pin.cid.to_string(), pin.ordered_name().to_owned()]);
     record.affects(&pin.owner);
     pins.cancel(id).await?;
-    // Refuse only if the pin survived the cancellation: the pin of an interrupted deploy also has the name of a
-    // reference's version, but can be removed.
+    // A pin that keeps a version of a reference survives `cancel`, so report a conflict. Check that the pin really
+    // survived: the pin of an interrupted deploy has the same kind of name, but can be removed.
     if let Some(reference) = pin.name.kept_reference()
         && pins.get(id, Consistency::Linearizable).await?.is_some()
     {

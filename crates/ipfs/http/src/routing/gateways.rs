@@ -88,7 +88,8 @@ pub(crate) async fn announce(served: &HandlerState) -> Infallible {
         // Ignore the results: both waits fail only if the node has stopped.
         let _stopped = memberships.wait_for(|in_force| in_force.membership.members().count() > 1).await.is_err();
         let _stopped = roles.wait_for(|role| role.leader.is_some()).await.is_err();
-        // A local read is enough: if it is stale, the change is refused, or a later check finds the difference.
+        // Read this node's recorded gateway address from the local replica. If that is stale, the compare-and-swap
+        // below is refused, or a later iteration finds the difference.
         if let Ok(known) = node.reference(name.clone(), Consistency::Local).await {
             let expected = known.value.map(|reference| reference.target);
             let change = ReferenceChange { name: name.clone(), expected, target: target.clone() };

@@ -153,8 +153,8 @@ pub(crate) async fn get(call: RpcCall) -> Result<Response, RpcError> {
 pub(crate) async fn stat(call: RpcCall) -> Result<Response, RpcError> {
     let text = call.cid_text()?;
     let cid = readable_at(&call.access(), call.query.argument()?).await?;
-    // Store the empty directory if a writer asks for it: the client may skip uploading a block that it finds here, and
-    // then link to it.
+    // The empty directory is reported as present even if it isn't stored. So store it now if the caller may write: the
+    // client may skip uploading a block that it finds here, and then link to it.
     if call.caller.may(TokenScope::Write) {
         let _is_readable_anyway = empty_directory::store(call.unpinned_upload(), &cid).await;
     }
@@ -176,7 +176,8 @@ pub(crate) async fn rm(call: RpcCall) -> Result<Response, RpcError> {
     let record = call.record.clone();
     let force = call.query.flag("force", false)?;
     let quiet = call.query.flag("quiet", false)?;
-    // All paths are resolved first, since one may lead through a block that another removes.
+    // Resolve all paths before removing any block, since one path may lead through a block that another argument
+    // removes.
     let paths = call.query.some_arguments()?;
     let mut cids = Vec::new();
     for path in &paths {
@@ -224,8 +225,8 @@ async fn remove(node: &Node, cid: &Cid) -> Result<DeleteOutcome, RpcError> {
     Ok(DeleteOutcome::try_from(node.delete_once(*multihash).await.map_err(not_deleted)?.outcome)?)
 }
 
-/// Converts the error of a block deletion. A wait for an incomplete pin is reported as overload, the only reason that
-/// clients of the last release understand, so the message mentions both causes.
+/// Converts the error of a block deletion. A deletion that had to wait for an incomplete pin also fails as
+/// `Overloaded`, because clients of the last release understand no better reason, so the message mentions both causes.
 fn not_deleted(error: WriteError) -> RpcError {
     match error {
         WriteError::NotProposed { within, reason: NotProposedReason::Overloaded, .. } => RpcError::new(format!(

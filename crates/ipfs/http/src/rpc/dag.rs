@@ -112,8 +112,9 @@ pub(crate) async fn stat(call: RpcCall) -> Result<Response, RpcError> {
                 blocks += 1;
                 bytes += size;
                 let name = PinRoot::for_cid(&found.cid);
-                // Use a fixed codec in the key, so that a stored block counts once even if it is linked with several
-                // codecs.
+                // Replace the CID's codec by a fixed one, so that a stored block counts as one unique block even if it
+                // is linked with several codecs. Identity CIDs get a different fixed codec, to keep them apart from
+                // stored blocks.
                 let codec = if name.is_placeholder() { Codec::CBOR } else { Codec::RAW };
                 if all.add(&Cid::v1(codec, name.dag_node().multihash))? {
                     unique_blocks += 1;

@@ -49,7 +49,8 @@ pub(crate) fn refusal(request: &Parts, caller: &Caller, command: &str, scope: To
 pub(crate) fn command_in(path: &str) -> (&str, Option<&str>) {
     let path = path.trim_end_matches('/');
     match path.rsplit_once('/') {
-        // A segment after `version` isn't an argument, because Kubo has subcommands there.
+        // Treat the last segment as an argument if the rest is a command. `version` is an exception, because Kubo has
+        // subcommands below it.
         Some((command, argument))
             if !COMMANDS.contains_key(path) && COMMANDS.contains_key(command) && command != "version" =>
         {
@@ -66,7 +67,8 @@ pub(crate) fn scope_of(command: &str) -> TokenScope {
         | "ls" | "pin/ls" | "pin/verify" | "refs" | "refs/local" | "repo/stat" | "repo/version" | "resolve"
         | "version" => TokenScope::Read,
         "files/flush" | "files/ls" | "files/read" | "files/stat" | "stats/repo" => TokenScope::Read,
-        // To replace an existing entry, these commands need `TokenScope::Pin` instead.
+        // `TokenScope::Write` is enough to add MFS entries. To replace an existing entry, these commands need
+        // `TokenScope::Pin` instead.
         "files/cp" | "files/mkdir" | "files/write" => TokenScope::Write,
         "files/chcid" | "files/chmod" | "files/mv" | "files/rm" | "files/touch" => TokenScope::Pin,
         "add" | "block/put" | "dag/import" | "dag/put" => TokenScope::Write,
@@ -113,11 +115,12 @@ pub(crate) fn cross_origin_reason(request: &Parts, caller: &Caller) -> Option<Cr
             return Some(CrossOriginReason::Page);
         }
     } else if is_browser {
-        // Refuse a browser that sends neither `Origin` nor `Referer`, since browsers omit both for some requests from
-        // pages.
+        // Refuse a browser request that has neither `Origin` nor `Referer`: it may still come from a foreign page,
+        // since browsers omit both headers for some requests.
         return Some(CrossOriginReason::Page);
     }
-    // A host name that resolves to this node may belong to a foreign page (DNS rebinding). Such a page has no token.
+    // Finally check `Host`: a foreign page can make its own host name resolve to this node (DNS rebinding). Such a page
+    // has no token, so token holders pass.
     match caller {
         Caller::Local => (!is_loopback(&host)).then_some(CrossOriginReason::Page),
         Caller::Anybody => {

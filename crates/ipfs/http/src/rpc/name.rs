@@ -61,8 +61,8 @@ pub(crate) async fn publish(call: RpcCall) -> Result<Response, RpcError> {
             return Err(RpcError::new(format!("{error}; the reference {reference} is set, {advice}")));
         }
         Err(error) => {
-            // If the request was refused, undo the change of the reference. After a cluster failure, the outcome is
-            // unknown.
+            // If publishing was refused, set the reference back to its old target. Leave it after a cluster failure,
+            // because the record may have been published.
             if error.kind != SwarmErrorKind::Failed {
                 let undone = ReferenceChange { name: made.name, expected: made.target, target: made.expected };
                 let _newer_change_stays = node.change_reference(undone).await;
@@ -83,8 +83,8 @@ fn find<'a>(keys: &'a [SwarmKey], wanted: &str) -> Result<(&'a SwarmKey, &'a str
     Ok((key, key.name.as_deref().ok_or_else(lacking)?))
 }
 
-/// Returns the name of the reference that a key publishes. Members can have different keys of the same name, such as
-/// `self`, so a key uses its id if another key already has the usual reference.
+/// Returns the name of the reference that an IPNS key publishes, by default `ipns/NAME`. Members can have different
+/// keys of the same name, such as `self`, so a key gets `ipns/ID` if another key already has the default.
 fn reference_of(key: &SwarmKey, name: &str, keys: &[SwarmKey]) -> String {
     let usual = format!("ipns/{name}");
     let is_taken = keys.iter().any(|other| other.reference.as_ref() == Some(&usual));

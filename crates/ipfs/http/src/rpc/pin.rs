@@ -121,7 +121,8 @@ async fn renew_unnamed_request(
         return Ok(false);
     }
     adder.add(cid, &options.clone().named(PIN_REQUEST_NOTE)).await?;
-    // A caller without an owner still needs its own pin: the renewed request may be another user's, who can delete it.
+    // The renewal is enough only for an owner that has no ordinary unnamed pin of the CID. A caller without an owner
+    // still needs its own pin: the renewed one may be another user's, who can delete it.
     Ok(set.owner().is_some() && !own.iter().any(|pin| pin.name.as_str().is_empty()))
 }
 
@@ -151,8 +152,8 @@ pub(crate) async fn rm(call: RpcCall) -> Result<Response, RpcError> {
     for path in call.query.some_arguments()? {
         roots.push(block_at(&access, &path).await?);
     }
-    // Check the later roots before removing any pin, because an error response can't list the pins that were already
-    // removed.
+    // Check that all roots can be unpinned before removing any pin, because an error response can't list the pins that
+    // were already removed. The first root is checked by its own removal.
     for cid in roots.iter().skip(1) {
         check_removable(call.node(), &set, cid, extents).await?;
     }

@@ -64,7 +64,8 @@ impl PinAdder {
                 }
             };
             self.deadline.slightly_earlier().bound(fetched).await?;
-            // Add the pin again now that it is complete, to apply Kubo's rules to the root's other pins.
+            // The first `add` failed for missing blocks, which have now been fetched. Repeat it, so that Kubo's rules
+            // for the root's other pins are applied.
             added = self.set.add(root, options).await;
         }
         explained(&self.set, pin, added.map(drop), |error| failure(root, error)).await

@@ -57,7 +57,8 @@ pub(crate) async fn root_above(
     cid: &Cid,
     passes: impl Fn(&Cid, PinExtent) -> bool,
 ) -> Result<Option<Cid>, RpcError> {
-    // Ask the catalog first, except for an identity CID: the catalog records no links to those.
+    // Try the catalog's list of the pins that cover the block before walking the pinned DAGs. An identity CID always
+    // needs the walk: the catalog records no links to it.
     if let Some(&multihash) = cid.multihash() {
         let page = pins.covering(multihash, None, HOLDERS_MAX).await?.value;
         let found = page.pins.iter().find(|pin| pin.is_complete && passes(&pin.cid, pin.extent));

@@ -45,7 +45,8 @@ pub(crate) async fn gc(call: RpcCall) -> Result<Response, RpcError> {
                 None => node.sweep(after, PAGE).await.map(|swept| swept.value),
             };
             let (sweep, removed) = match swept {
-                // Don't give owners the advice: it identifies the blocking pin, which may belong to another owner.
+                // An incomplete pin is blocking GC. Explain which one only to callers without an owner, because the pin
+                // may belong to another owner.
                 Err(error @ GcPageError::Pinning) if owner.is_none() => {
                     let advice = node.gc_pause().await.unwrap_or_else(|| "ask again".to_owned());
                     return Err(RpcError::new(format!("{error}; {advice}")));
@@ -60,8 +61,8 @@ pub(crate) async fn gc(call: RpcCall) -> Result<Response, RpcError> {
             (after, spared) = (sweep.next, spared + sweep.spared_blocks);
             if after.is_none() {
                 if spared > 0 {
-                    // Log the count instead of sending it: Kubo's clients read any further line as a removed block or
-                    // an error.
+                    // Log the number of uploaded blocks that GC spared, instead of sending it: Kubo's clients read any
+                    // further line as a removed block or an error.
                     tracing::info!(blocks = spared, "collection_spared_uploads");
                 }
                 return Ok(());

@@ -37,8 +37,8 @@ impl ClockJumpDetector {
 
     /// Whether the member may report its wall clock now. `expiry` is the expiry time of the first pin that is due.
     pub(crate) fn allows(&mut self, now: Duration, expiry: u64) -> bool {
-        // A pin that was long overdue at startup is treated like a clock jump: a jump before the start can't be told
-        // from a long outage, or from the restore of an old backup.
+        // Delay expiry for a pin that was long overdue at startup, as after a clock jump: a jump before the start can't
+        // be told from a long outage, or from the restore of an old backup.
         let overdue = (self.start.1.saturating_sub(expiry) > OVERDUE_MIN).then_some(self.start.0);
         let since = self.jump.map(|(since, _)| since).or(overdue);
         let left = since.map_or(Duration::ZERO, |since| self.lasts.saturating_sub(now.saturating_sub(since)));

@@ -83,8 +83,9 @@ pub async fn expire_pins(host: Arc<dyn PinExpiryHost>) {
     }
 }
 
-/// Expires one page of the pins that are due by a majority of the voters' clocks, or ends an outdated round of clock
-/// reports. `seen` is the last such round, with the time when it was first seen. Returns whether more pins may be due.
+/// Expires one page of the pins that are due by a majority of the voters' clocks. If the current round of clock reports
+/// is outdated, discards the reports instead. `seen` is the current round, with the time when it was first seen.
+/// Returns whether more pins may be due.
 pub(crate) async fn expire(
     host: &dyn PinExpiryHost,
     seen: &mut Option<(Position, Duration)>,

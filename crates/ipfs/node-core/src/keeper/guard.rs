@@ -217,8 +217,8 @@ impl IncompletePins {
             let pin = rows.gradual_pin(&id)?.value;
             self.note(id, pin.as_ref(), now);
             let Some(pin) = pin.filter(|_| self.known.get(&id).is_some_and(counts)) else { continue };
-            // Skip a small MFS change: its import already protects its blocks, and such changes may follow each other
-            // endlessly.
+            // Don't delay GC for the pin of a small MFS change: the change's import already protects its blocks, and
+            // such changes may follow each other endlessly.
             let is_small_change = pin.is_mfs_pin() && pin.vertices <= SMALL_CHANGE_MAX;
             if is_small_change || (pin.frontier.lacking <= DAG_NODES_MAX && is_stuck(rows, id, DAG_NODES_MAX)?) {
                 continue;

@@ -47,8 +47,8 @@ impl PinQueue {
         self.queue.insert((now + rest, pin), memory);
     }
 
-    /// Whether the queue is at most half full. Only then may stuck pins stay queued, and a scan add pins. The other
-    /// half is reserved for pins that change.
+    /// Whether the queue is at most half full. Only then may pins that can't advance stay queued, and may a scan of all
+    /// pins add more. The other half is reserved for pins that change.
     pub(crate) fn has_capacity(&self) -> bool {
         self.pins.len() <= PINS_MAX / 2
     }

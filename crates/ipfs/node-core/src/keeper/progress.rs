@@ -38,7 +38,8 @@ pub(crate) fn is_stuck(rows: &KeeperCatalog, id: PinId, limit: u64) -> Result<bo
     while left > 0 {
         let count = left.min(LIST_LIMIT_MAX);
         let page = rows.lacking(&id, after, count)?.value;
-        // A short page means that the pin isn't stuck: the page omits the blocks that have arrived in the meantime.
+        // The page omits the blocks that have arrived since the pin's last step. So if it lists fewer absent blocks
+        // than the pin recorded, the pin can advance and isn't stuck.
         if page.items.iter().filter(|missing| missing.lack == MissingDagNodePart::Block).count() < count {
             return Ok(false);
         }

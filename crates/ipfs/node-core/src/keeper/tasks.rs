@@ -141,7 +141,8 @@ async fn fill(
         }
         PinStepsOutcome::Lacks | PinStepsOutcome::Unfit if !pin.waits_for_blocks() => {
             host.commit(DagCommand::Request(RequestCommand::AbandonPin { pin: id, notes: pin.notes })).await?;
-            // Check again later: the pin isn't abandoned if a pin request has joined it in the meantime.
+            // Check the pin again later: the catalog ignores `AbandonPin` if a pin request has joined the pin in the
+            // meantime.
             PinTaskNextRun::After(LOOK)
         }
         PinStepsOutcome::Lacks => PinTaskNextRun::Stuck(LOOK),
@@ -220,8 +221,9 @@ async fn drop_leftover(
     host.commit(DagCommand::ReleasePin { pin: id }).await.map(|_| PinTaskNextRun::Done)
 }
 
-/// Merges an interim pin, which releases up to 0.7.0 could leave behind, into the pin that it was meant to renew. If
-/// that pin doesn't exist, the interim pin may be the only one, and is kept.
+/// Merges a leftover interim pin into the pin `original`. Releases up to 0.7.0 created interim pins to protect a pin's
+/// blocks while replacing its metadata. If `original` doesn't exist, the interim pin may be the blocks' only pin, and
+/// is kept.
 async fn drop_interim(
     host: &dyn PinKeeperHost,
     id: PinId,

@@ -64,9 +64,10 @@ impl<P> AppliedEntrySender<P> {
                 Vec::new()
             }
         };
-        // Results of entries applied since the look-up reach the data plane before this response. If an entry since
-        // then created or deleted a block's catalog record, the data plane has dropped its query for that block. A
-        // block that has become an orphan only since then is checked again before its bytes are reclaimed.
+        // Entries may have been applied since the lookup, but sending the stale result is safe, because the data plane
+        // gets their results first. If such an entry created or deleted a block's catalog record, the data plane has
+        // dropped its query for that block. A block that has become an orphan only since the lookup is checked again
+        // before its bytes are reclaimed.
         self.in_order(|| ((), vec![ExchangeInput::RowsChecked { ticket, absent }]));
     }
 }

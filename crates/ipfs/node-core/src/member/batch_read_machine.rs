@@ -87,13 +87,14 @@ impl BatchReadMachine {
         self.stage = BatchReadStage::Finishing;
         let is_founded = match self.basis {
             ReadFreshnessBasis::Sufficient => true,
-            // The freshness proof isn't enough if a block vanished: it may have been put again before the request,
-            // which only a read index can show.
+            // A freshness proof (a recently confirmed read index) isn't enough if a block was deleted before its bytes
+            // were read: it may have been put again before the request, which only a new read index can show.
             ReadFreshnessBasis::Freshness(proof) => !lacks && replica_view.freshness.holds(proof, replica_view.now),
         };
         if !is_founded {
-            // A block vanished, or the proof expired because reading took long or this process was paused. The bytes
-            // are right, but the blocks may have been deleted: take a read index.
+            // A block was deleted during the read, or the freshness proof expired because reading took long or this
+            // process was paused. The bytes read are right, but their blocks may have been deleted: take a new read
+            // index.
             return BatchReadStep::CatchUp { at_least: LogIndex::ZERO };
         }
         if lacks { BatchReadStep::Look } else { BatchReadStep::Stand }

@@ -62,8 +62,8 @@ impl DecodedEntryBody {
         let requests = batch::decode(body);
         let inlined = requests.iter().flatten().filter_map(inlined_in);
         let inlined: Vec<_> = inlined.map(|(name, bytes)| VouchedBlock::under_other_checksum(name, bytes)).collect();
-        // Check the digest only after the blocks' checksums were computed above: a match then proves that they were
-        // computed from intact bytes.
+        // Check the body's digest only after the inlined blocks' checksums were computed above: a match then proves
+        // that the checksums were computed from intact bytes.
         (BodyDigest::of(body) == digest).then_some(Self { requests, inlined_count: inlined.len(), inlined })
     }
 
@@ -146,8 +146,8 @@ impl DecodedEntryCache {
 
     /// As [`decode`](Self::decode), but hashes nothing if the body inlines exactly the `hashed` blocks, in their order.
     pub fn decode_own(&self, body: &Bytes, hashed: &[Block]) -> Arc<DecodedEntryBody> {
-        // Compute the digest before comparing the blocks: if they still match afterwards, the digest covers the
-        // verified bytes.
+        // Compute the body's digest before comparing its inlined blocks with `hashed`: if they still match afterwards,
+        // the digest was computed from the verified bytes.
         let digest = BodyDigest::of(body);
         match DecodedEntryBody::of_hashed(body, hashed) {
             Some(decoded) => self.add(digest, decoded, body),

@@ -316,7 +316,7 @@ impl<P: MemberPayload> AppendGate for DataPlaneAppendGate<P> {
             LogEvent::PeerConnected(peer) => self.step(ExchangeInput::PeerConnected { peer }),
             LogEvent::PeerDisconnected(peer) => self.step(ExchangeInput::PeerDisconnected { peer }),
             // Nothing to do: the state machine reports applied entries and their blocks to the data plane directly, and
-            // held entries need no lease.
+            // entries that are only queued for admission (`Held`) reserve no payloads yet.
             LogEvent::Applied { .. } | LogEvent::Held { .. } => {}
             // Ignore event kinds that later versions of the driver may add.
             _ => {}
@@ -349,8 +349,8 @@ impl<P: MemberPayload> AppendGate for DataPlaneAppendGate<P> {
     }
 
     fn is_obstructed(&self) -> bool {
-        // A full leader steps aside only if a quorum of its peers has free space. Otherwise no other leader could
-        // accept puts either.
+        // A leader whose block store is full gives up leadership only if a quorum of its peers has free space.
+        // Otherwise no other leader could accept puts either.
         let gives_way = self.exchange.is_full() && !self.awaits_notices() && self.exchange.peers_have_space();
         gives_way || self.exchange.is_stalled()
     }

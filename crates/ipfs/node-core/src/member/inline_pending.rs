@@ -2,8 +2,8 @@
 //!
 //! Until a block is durable, reads are served from this buffer. Its size is limited: above the limit the apply thread
 //! waits for the store before it applies further entries. The apply thread never waits for a full store, which may need
-//! the deletes in entries yet to be applied; in this case the gate lets no more inlined blocks into the log. At
-//! start-up no block is stored yet, and only the size of the log limits the bytes.
+//! the deletes in entries yet to be applied; in this case the append gate (`DataPlaneAppendGate`) lets no more inlined
+//! blocks into the log. At start-up no block is stored yet, and only the size of the log limits the bytes.
 
 use std::collections::BTreeSet;
 

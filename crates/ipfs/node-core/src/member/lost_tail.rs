@@ -73,8 +73,9 @@ pub(crate) fn examine(
         return Err(LostLogTailError::TermLost { node, term, applied });
     }
     let Some(lost) = log.lost_tail else { return Ok(()) };
-    // Skip the quorum check if the node has moved to a later term, which means that it already passed, and is refilling
-    // its log from the first entry. Such a log contains old memberships, which say nothing about the current voters.
+    // Skip the check below, that the other voters can elect a leader, if the node has moved to a later term since the
+    // loss and is refilling its log from the first entry. It has then passed the check before, and the old memberships
+    // in such a log say nothing about the current voters.
     if lost.term < term && log.anchor.position == Position::ZERO {
         return Ok(());
     }

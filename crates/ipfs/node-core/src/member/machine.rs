@@ -167,8 +167,9 @@ fn inputs_of<P: MemberPayload>(applied: &AppliedEntry, body: &DecodedEntryBody) 
             }
         }
     }
-    // Also report blocks that were already present, but only if this entry determined that. A retried put returns the
-    // outcome of its first attempt, and the block may have been deleted since.
+    // Also report to the data plane the blocks that a put found already present, but only if the outcome has this
+    // entry's position. A retried put returns the outcome of its first attempt, and the block may have been deleted
+    // since.
     let found = AnyOutcome::Basic(RecordedOutcome { outcome: Outcome::AlreadyPresent, position: applied.position });
     let requests = body.requests().unwrap_or_default().iter().zip(&applied.outcomes);
     created.extend(requests.filter(|(_, outcome)| **outcome == found).filter_map(

@@ -96,14 +96,15 @@ impl MfsCommitMachine {
                 CommitOutcome::Done { is_releasing: pin_mode == RootPinMode::PinFirst }
             }
             (DagOutcome::PinReleasing, RootPinMode::OneCommand) => CommitOutcome::Done { is_releasing: true },
-            // An incomplete pin is a lost race too: any node may release an MFS pin as long as the MFS reference
-            // doesn't point to its root.
+            // Another commit won the race if the reference has changed. An incomplete pin counts as a lost race too:
+            // any node may release an MFS pin as long as the MFS reference doesn't point to its root.
             (DagOutcome::ReferenceDiffers, _) | (DagOutcome::PinIncomplete, RootPinMode::PinFirst) => {
                 CommitOutcome::Raced
             }
             (DagOutcome::PinIncomplete, RootPinMode::OneCommand) if self.is_repeated => CommitOutcome::Unpinned,
             (DagOutcome::PinIncomplete, RootPinMode::OneCommand) => {
-                // Retry once: the command may have been applied before the put of one of its blocks.
+                // The new root's pin lacks a block. Retry once: the commit command may have been applied before the put
+                // of that block.
                 self.is_repeated = true;
                 return self.one_command();
             }

@@ -154,7 +154,8 @@ impl ReadMachine {
             return self.begin(replica_view);
         };
         let Some(block) = copy else {
-            // Check the catalog again before treating the copy as damaged: a delete may have been applied in between.
+            // The block store returned no intact copy. Check the catalog again before treating that as damage: a delete
+            // may have been applied since the first lookup.
             return match self.look(replica_view)?.value {
                 Some(_) => Ok(ReadStep::Repair { length: row.length }),
                 None => self.begin(replica_view),

@@ -189,7 +189,8 @@ async fn change_part<S: SettingsStore>(
     key: &str,
     change: SettingChange,
 ) -> Result<(), SettingsError<S::Error>> {
-    // A failed removal is not a conflict: another writer may already have removed this part of the value.
+    // If the compare-and-swap of a removal doesn't match, that is no conflict: another writer may already have removed
+    // this part of the value.
     let is_removal = change.target.is_none();
     let is_changed = store.change(change).await.map_err(SettingsError::Store)?;
     if is_changed || is_removal { Ok(()) } else { Err(SettingsError::Overtaken(key.to_owned())) }

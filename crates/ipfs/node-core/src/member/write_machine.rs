@@ -249,7 +249,8 @@ impl WriteMachine {
             }
             BlockPresenceCheck::Absent => WriteStep::Admit,
             BlockPresenceCheck::Nothing if view.is_stopping => WriteStep::Respond(Err(WriteError::Stopping)),
-            // Fail instead of trying to write: the timeout has passed, and a write would find no quorum either.
+            // The check whether the block is already present got no response before the timeout. Fail instead of trying
+            // to write, since a write would find no quorum either.
             BlockPresenceCheck::Nothing => WriteStep::Respond(Err(self.not_proposed(no_quorum(view), None, view))),
         }
     }
@@ -263,8 +264,9 @@ impl WriteMachine {
             let settled = RecordedOutcome { outcome: PutOutcome::AlreadyPresent.into(), position };
             return WriteStep::Respond(Ok(CompletedWrite { settled, dag: None, number: 0 }));
         }
-        // Omit the bytes only for a `Whole` copy. With a `Pending` one, the entry would wait at each node until the
-        // block is in that node's store, and delay all later entries.
+        // The block is already in the catalog, so try the put without sending its bytes, but only if the local copy is
+        // `Whole`. With a `Pending` copy, the entry would wait at each node until the block is in that node's store,
+        // and delay all later entries.
         if copy == LocalCopyState::Whole
             && let PutBytes::Here(block) = &self.bytes
         {

@@ -1,10 +1,11 @@
-//! Payloads announced by peers but not received yet.
+//! Tracks the payloads that peers have begun to push to this node, but that haven't arrived yet.
 //!
-//! A block is fetched only when no peer is pushing it; otherwise the bytes would cross the network twice. That
-//! duplicate transfer is the only cost of a lost announcement.
+//! A peer announces each push, so that this node doesn't also fetch the block, which would send its bytes over the
+//! network twice. That duplicate transfer is the only cost of a lost announcement.
 //!
-//! Announcements and payloads take different lanes, so an announcement may arrive after its payload. If the payload was
-//! refused, such an announcement would delay the fetch in vain. So the latest refusals are remembered.
+//! Announcements and payloads take different lanes, so an announcement may arrive after its payload. If this node
+//! refused that payload, the late announcement would make it wait for a push that is already over. So the latest
+//! refusals are remembered.
 
 use std::collections::{BTreeMap, BTreeSet};
 

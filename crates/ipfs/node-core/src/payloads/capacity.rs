@@ -1,7 +1,7 @@
 //! Tracks whether the local store is full, from the results of writes.
 //!
-//! A node reports a full disk when a write is rejected, and at startup if less than 1 MiB is free beyond the reserve.
-//! It then tries to store a probe block every second, until one fits.
+//! A node reports a full disk when a write is rejected, and at startup if less than 1 MiB is free beyond the store's
+//! reserved space. It then tries to store a probe block every second, until one fits.
 
 #[derive(Debug)]
 pub(crate) struct StoreCapacity {

@@ -1,8 +1,8 @@
 //! Finds out when a full store has free space again, and which peers are full.
 //!
 //! Only a write shows whether a store accepts blocks, because free space doesn't account for quotas or open-file
-//! limits. So the node periodically writes a *probe*, a block of filler bytes, to a full store. The refused block can't
-//! serve as the probe, because it may since have been written to the reserved space.
+//! limits. So the node periodically writes a *probe*, a block of filler bytes, to a full store. The block whose write
+//! failed can't serve as the probe, because it may since have been written to the store's reserved space.
 //!
 //! Meanwhile the node repeatedly sends its peers a *notice* that its store is full. The notice is sent as a negative
 //! push receipt that belongs to no push.

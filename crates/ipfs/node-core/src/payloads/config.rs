@@ -33,17 +33,18 @@ pub struct PayloadExchangeConfig {
     /// this node (at most `put_bytes_max`) and payloads fetched for entries waiting to be appended may exceed the
     /// limit.
     ///
-    /// Stored blocks that lose their entry, or are found after a restart, count only as far as they fit. The others block
-    /// no put, and are evicted after `evict_ticks_min`, or after `grace_ticks` if the sweep found them.
+    /// Stored blocks that lose their log entry, or are found after a restart, count only as far as they fit within the
+    /// limit. The excess blocks don't hold up puts, and are evicted after `evict_ticks_min`, or after `grace_ticks` if
+    /// the sweep for orphans found them.
     pub staged_bytes_max: u64,
     /// The maximum number of staged blocks, under the same rules as `staged_bytes_max`. This node's puts may add up to
     /// `puts_max` more.
     pub staged_blocks_max: usize,
-    /// The minimum age at which a staged (stored but unreferenced) block may be evicted, so that the acknowledgement of
-    /// its push stays valid for a while.
+    /// The minimum age at which a staged (stored but unreferenced) block may be evicted. The peer that pushed the block
+    /// was told that it is stored, and relies on that for a while.
     pub evict_ticks_min: u64,
     /// How long a stored block that nothing references is kept. Must exceed `put_ticks_max` plus `push_ticks_max`, so
-    /// that a block isn't deleted while a put still relies on its acknowledgement.
+    /// that a block isn't deleted while a peer's put still counts this node's copy towards its quorum.
     pub grace_ticks: u64,
     /// The maximum number of blocks that are being deleted, or checked against the catalog for deletion, at once.
     pub reclaims_max: usize,
@@ -55,8 +56,8 @@ pub struct PayloadExchangeConfig {
     pub full_ticks: u64,
     /// The store counts as stalled when payload writes are in progress and none has ended for this many ticks.
     pub stall_ticks: u64,
-    /// The maximum number of concurrent fetches for entries that are waiting to be appended. More than 16 are used only
-    /// while peers respond promptly.
+    /// The maximum number of concurrent payload fetches for log entries that can't be appended until their payloads
+    /// arrive. The node exceeds 16 fetches only while peers respond promptly.
     pub gate_fetches_max: usize,
     /// The maximum number of bytes being fetched for entries that are waiting to be appended. One fetch is always
     /// allowed.
@@ -66,8 +67,8 @@ pub struct PayloadExchangeConfig {
     pub other_fetches_max: usize,
     /// The maximum number of bytes being fetched for repairs and proposals; one fetch is always allowed.
     pub other_fetch_bytes_max: u64,
-    /// The maximum number of concurrent fetches for a snapshot, in addition to the other fetches. More than 32 are used
-    /// only while peers respond promptly.
+    /// The maximum number of concurrent payload fetches for a snapshot import, in addition to the fetches for other
+    /// purposes. The node exceeds 32 fetches only while peers respond promptly.
     pub snapshot_fetches_max: usize,
     /// The maximum number of bytes being fetched for a snapshot; one fetch is always allowed.
     pub snapshot_fetch_bytes_max: u64,
@@ -97,8 +98,8 @@ pub struct PayloadExchangeConfig {
     /// How long a peer may take to respond to a fetch before another peer is asked, and how long an announced push
     /// delays a fetch of the same block.
     pub fetch_ticks_max: u64,
-    /// The maximum number of blocks leased for entries that are waiting to be appended. Entries beyond the limit are
-    /// considered once earlier ones have been admitted.
+    /// The maximum number of blocks that are leased (protected from deletion) for log entries that wait for their
+    /// payloads. Entries beyond the limit get their leases once earlier ones have been admitted to the log.
     pub gate_names_max: usize,
     /// The maximum number of proposals waiting for payloads; further proposals are refused.
     pub proposals_max: usize,

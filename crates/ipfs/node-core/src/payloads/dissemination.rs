@@ -155,10 +155,11 @@ impl<P: Payload> PayloadDisseminator<P> {
         self.advance(name, round);
     }
 
-    /// Starts as many queued local writes as the store's backlog allows. Called after a put of block `name`, or a store
-    /// operation on it.
+    /// Starts as many queued local writes as the limit on the store's backlog of unwritten bytes allows. Called after a
+    /// put of block `name`, or a store operation on it.
     ///
-    /// The backlog has a limit of its own, because a write keeps its payload in memory even after the put has closed.
+    /// The backlog is limited separately from the open puts, because a write keeps its payload in memory even after its
+    /// put has closed.
     pub(crate) fn write_waiting(&mut self, name: Multihash, round: &mut DisseminationContext<'_, P>) {
         if !self.unwritten.is_empty() && round.ledger.needs_no_write(name) {
             self.write(name, round);
@@ -461,10 +462,11 @@ impl<P: Payload> PayloadDisseminator<P> {
         }
     }
 
-    /// Queues the block on lanes that were skipped because they were full: always on the leader's lane, and on all of
-    /// them if the members that have or are expected to get the block form no quorum. Expected are this node while its
-    /// store makes progress, and peers with a push in flight whose last push didn't fail. A queued push doesn't count,
-    /// because that peer may have stalled.
+    /// Queues pushes of the block for peers that were skipped because their lanes were full: always for the leader, and
+    /// for all such peers if a quorum is otherwise out of reach.
+    ///
+    /// That quorum counts the members that have the block, this node while its store makes progress, and peers with a
+    /// push in flight whose last push didn't fail. A queued push doesn't count, because that peer may have stalled.
     fn queue_where_needed(&mut self, name: Multihash, round: &mut DisseminationContext<'_, P>) {
         let Some(transfer) = self.transfers.get_mut(&name) else { return };
         let is_expected = |node| match transfer.placement.ask(node) {
@@ -559,8 +561,8 @@ impl<P> PayloadTransfer<P> {
         if !round.view.may_propose(|node| self.placement.holds(node)) {
             return;
         }
-        // Cancel the queued pushes. Those peers fetch the block when the entry arrives, so a later push would be a
-        // duplicate.
+        // A quorum has the block, so cancel the pushes that are still queued. Their peers fetch the block when its log
+        // entry arrives, so a later push would be a duplicate.
         self.placement.leave_queues();
         if core::mem::replace(&mut self.is_ready, true) {
             return;

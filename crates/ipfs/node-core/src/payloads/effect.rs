@@ -10,7 +10,7 @@ use crate::payloads::manifest::{SnapshotChunk, SnapshotManifest};
 use crate::payloads::message::ExchangeMessage;
 use crate::payloads::ticket::{CatalogQueryId, PeerReadId, PendingProposalId, PutId, SnapshotExportId};
 
-/// An action that the exchange asks its caller (the shell) to perform.
+/// An action that the `PayloadExchange`, which does no I/O itself, asks its caller to perform.
 ///
 /// At most one `Store`, `Stat` or `Delete` is in progress per block, so the caller may perform effects for different
 /// blocks in any order and concurrently.
@@ -129,9 +129,9 @@ pub enum ExchangeEffect<P> {
     /// Empty the catalog's inactive slot, which holds an unneeded snapshot or the state that a snapshot replaced;
     /// respond with `ImportCleared` if any data was deleted.
     ClearImport,
-    /// No reachable peer has a block that is referenced by two successive snapshots. The search continues while a
-    /// member is down. Otherwise the snapshot is installed without such blocks, and this effect is repeated after the
-    /// installation.
+    /// Reports a block that two successive snapshots reference, but that no reachable peer has. While a member is down,
+    /// the import keeps searching for the block. Otherwise the snapshot is installed without such blocks, and this
+    /// effect is repeated after the installation.
     SnapshotStuck {
         /// The block.
         name: Multihash,

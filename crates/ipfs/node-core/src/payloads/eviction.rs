@@ -1,8 +1,8 @@
 //! Evicts local copies of blocks that are also in a bucket.
 //!
 //! The caller looks up in the catalog, outside the consensus loop, which blocks are in packs. So an eviction has two
-//! steps: the ledger starts watching the blocks before that lookup, and afterwards evicts only those that nothing has
-//! touched in between.
+//! steps: before that lookup, the `BlockLedger` starts watching the blocks for any use, and afterwards it evicts only
+//! those that stayed unused.
 
 use blockraft_blocks::Multihash;
 use blockraft_types::LogIndex;

@@ -352,7 +352,7 @@ impl<P: Payload> PayloadExchange<P> {
         self.reclamation.tick(self.now, &self.config, components);
     }
 
-    /// Retries the writes of up to `count` inlined blocks that failed for lack of space. One is retried every
+    /// Retries up to `count` writes of inlined blocks that failed for lack of space. Callers retry one write every
     /// `retry_ticks`, and two more after each success.
     fn retry_inline(&mut self, count: usize) {
         for (inline_id, payload) in self.inlines.take_failed(count) {
@@ -397,8 +397,8 @@ impl<P: Payload> PayloadExchange<P> {
                     self.disseminate(|puts, round| puts.receipt(from, counter, response, round));
                 }
             }
-            // Ignore a fetch for a block that is still being pushed to that peer: the peer merely stopped waiting for
-            // the push.
+            // Ignore a peer's fetch request for a block that this node is still pushing to it: the peer merely stopped
+            // waiting for the push, which will deliver the block.
             ExchangeMessage::Fetch(fetch) if self.dissemination.is_sending(fetch.name, from) => {}
             ExchangeMessage::Fetch(fetch) => {
                 let components = (&mut self.ledger, &mut self.tickets, &mut self.out);
@@ -574,8 +574,8 @@ impl<P: Payload> PayloadExchange<P> {
             }
             self.fetches.remove_purpose(named.name, FetchPurpose::Gate(LogIndex::ZERO));
         }
-        // Withdraw the fetch request once per waiting proposal: each made its own, even those that still wait for other
-        // payloads.
+        // The block is stored, so it needn't be fetched any more. Each proposal that waits for it requested the fetch
+        // separately, so withdraw one request per proposal, even if the proposal still waits for other payloads.
         for _ in 0..self.proposals.waiting_for(named.name) {
             self.fetches.remove_purpose(named.name, FetchPurpose::Proposal(None));
         }

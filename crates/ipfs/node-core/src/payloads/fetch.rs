@@ -1,16 +1,17 @@
 //! Fetches of payloads that are missing on this node.
 //!
-//! The order and the limits depend on the purpose. Entries waiting at the append gate come first, lowest index first,
-//! and have their own credit (a budget of fetches and bytes in flight). Proposals and repairs share a second credit.
-//! Snapshots come last, with a third credit and a limited rate, and spread their fetches over all peers.
+//! The order and the limits depend on the purpose. Log entries that can't be appended until their payloads arrive come
+//! first, lowest index first, and have their own credit (a budget of fetches and bytes in flight). Proposals and
+//! repairs share a second credit. Snapshots come last, with a third credit and a limited rate, and spread their fetches
+//! over all peers.
 //!
 //! For each payload, one peer is asked at a time: first the likely holder, then the leader, then the others. After a
 //! time-out or a refusal the next peer is asked; after the last peer, the round starts again after a pause. So a fetch
 //! succeeds as soon as a connected peer has the block and responds. A peer still delivering other payloads of a
 //! snapshot, however slowly, is not overdue: a second request would only transfer the payload twice.
 //!
-//! Once the store has no space for a fetched payload (for the gate: not even in the reserve), that credit allows single
-//! fetches with pauses, until one of them is written.
+//! Once the store has no space for a fetched payload (for a log entry: not even in the reserved space), that payload's
+//! credit allows only single fetches with pauses, until one of them is written.
 
 use core::ops::ControlFlow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -143,7 +144,8 @@ impl PayloadFetcher {
         let want = self.wants.entry(named.name).or_insert_with(|| WantedPayload::new(named.length, arrival));
         let before = want.rank();
         match purpose {
-            // Nothing changes: the append gate requests its missing payloads again after every admitted entry.
+            // The payload is already wanted for this log entry, so there is nothing to update. This is common: after
+            // each admitted entry, all missing payloads of the waiting entries are requested again.
             FetchPurpose::Gate(index) if want.gate == Some(index) => return,
             FetchPurpose::Gate(index) => want.gate = Some(want.gate.map_or(index, |gate| gate.min(index))),
             FetchPurpose::Proposal(origin) => {
@@ -227,8 +229,8 @@ impl PayloadFetcher {
             let may_try_reserve = pool == FetchPool::Gate && !want.found_no_space;
             want.retry_at = retry_at;
             want.found_no_space = true;
-            // Move the payload to the back of its queue, since other blocks may still fit in the store. This doesn't
-            // affect fetches for log entries, which are ordered by index.
+            // The payload didn't fit in the store, so move it to the back of its fetch queue: other blocks may still
+            // fit. This doesn't affect fetches for log entries, which are ordered by index.
             self.arrivals += 1;
             want.arrival = self.arrivals;
             if !may_try_reserve {

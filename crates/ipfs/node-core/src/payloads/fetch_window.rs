@@ -1,4 +1,4 @@
-//! The number of fetches in flight, adapted to the network link and to the peers.
+//! The limit on payload fetches in flight, adapted to the network link and to the peers.
 //!
 //! Small blocks need thousands of fetches in flight to share frames, reads and syncs. On a slow link that many fetches
 //! would time out, and be served twice.

@@ -1,8 +1,9 @@
-//! Admission of entries to this node's log, and the entries waiting for payloads.
+//! The payload gate, which holds entries back from this node's log until their payloads are stored.
 //!
-//! An entry is admitted only when all its payloads are durable on this node and leased. The leases last until the log
-//! covers the entry or the entry is dropped. Waiting entries lease their payloads too, so that a stored payload can't
-//! be evicted while the entry waits for the next payload. Therefore a staging budget of a few blocks is enough.
+//! An entry is admitted only when all its payloads are durable on this node and leased (protected from deletion). The
+//! leases last until the log covers the entry or the entry is dropped. Waiting entries lease their payloads too, so
+//! that a stored payload can't be evicted while the entry waits for the next payload. So entries make progress even if
+//! the limit on staged (stored but unreferenced) blocks is only a few blocks.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -122,8 +122,9 @@ pub enum ExchangeInput<P> {
         /// The cursor for the next page of the store's listing; `None` after the last page.
         next: Option<Multihash>,
     },
-    /// The response to a `CheckRows` effect, valid for some moment since the query. Entries applied between that moment
-    /// and the response are reported first, as [`ExchangeInput::Applied`].
+    /// The result of the catalog lookup that a `CheckRows` effect requested. It reflects the catalog at some moment
+    /// since the request. Entries applied after that moment must be reported before this input, as
+    /// [`ExchangeInput::Applied`].
     RowsChecked {
         /// The id of the `CheckRows` query that this input responds to.
         ticket: CatalogQueryId,
@@ -150,9 +151,10 @@ pub enum ExchangeInput<P> {
         /// The index of the first log entry that the truncation removed.
         from: LogIndex,
     },
-    /// Entries that never reached the log: the core refused entries admitted by `reserve_append`, or held entries are
-    /// given up. Their leases end; entries of another leader at the same indexes keep theirs. If the gate was waiting
-    /// for a dropped entry, `GateMoved` follows, because other entries may still be held.
+    /// Entries that never reached the log: the core refused entries admitted by `reserve_append`, or the caller gave up
+    /// entries that were held back for missing payloads. Their leases end; entries of another leader at the same
+    /// indexes keep theirs. If the payload gate was waiting for a dropped entry's payloads, `GateMoved` follows,
+    /// because other entries may still be held.
     AppendDropped {
         /// Term and index of the dropped entries.
         positions: Vec<Position>,

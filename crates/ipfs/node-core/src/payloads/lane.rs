@@ -60,7 +60,8 @@ impl PeerPushQueue {
             backoff.pauses = backoff.pauses.saturating_add(1);
             backoff.paused_until = now.saturating_add(pause);
         }
-        // Keep the backoff in force long enough for the next push to time out, if it is going to.
+        // Keep the lane's lowered byte limit for at least two push timeouts after the pause, so that it doesn't expire
+        // before the next push has had time to fail.
         backoff.until = now.max(backoff.paused_until).saturating_add(config.push_ticks_max.saturating_mul(2));
     }
 

@@ -193,8 +193,8 @@ impl<P: Payload> BlockLedger<P> {
         }
         let now = self.now;
         let record = self.records.get_or_insert(named.name, LedgerRecord::new);
-        // Restart the grace period of a block that isn't in the catalog: another node may rely on the acknowledgement
-        // of this request.
+        // The block isn't in the catalog, so restart the grace period after which it is deleted: the requesting node
+        // may rely on this copy once the write is acknowledged.
         if record.row != CatalogVisibility::Visible {
             record.staged_since = Some(now);
         }
@@ -241,8 +241,8 @@ impl<P: Payload> BlockLedger<P> {
     /// Records a missing or damaged copy found by a read.
     pub(crate) fn damaged(&mut self, name: Multihash, length: u32) {
         let record = self.records.get_or_insert(name, LedgerRecord::new);
-        // The store needn't be queried about a copy that is known to be bad; the response to a query in progress will
-        // be ignored.
+        // Mark the copy as damaged even while a `Stat` is asking the store whether it exists. The copy is known to be
+        // bad, so that response will be ignored.
         let is_statting = record.state == StorageState::Statting && record.again.is_none();
         if is_statting || matches!(record.state, StorageState::Unknown | StorageState::Durable | StorageState::Absent) {
             record.state = StorageState::Damaged;
@@ -263,7 +263,8 @@ impl<P: Payload> BlockLedger<P> {
         record.state = match (result, intent) {
             (Ok(()), _) => StorageState::Durable,
             (Err(_), ExistingCopyPolicy::Keep) => StorageState::Unknown,
-            // Stay `Damaged` rather than `Unknown`: if asked, the store might report the bad copy as present.
+            // The write failed to replace a bad copy, so mark the block as `Damaged`. With `Unknown`, the store would
+            // be queried, and might report the bad copy as present.
             (Err(_), ExistingCopyPolicy::Replace) => StorageState::Damaged,
         };
         record.is_suspected = result.is_err();
@@ -390,7 +391,8 @@ impl<P: Payload> BlockLedger<P> {
             if let Some(record) = self.records.get_mut(&name) {
                 record.row = CatalogVisibility::Unknown;
                 record.check = None;
-                // Start the grace period now, in case nothing references the block any more.
+                // The block may no longer be in the catalog, so start the grace period after which an unreferenced
+                // block is deleted.
                 record.staged_since.get_or_insert(self.now);
             }
             self.settle(name);

@@ -1,7 +1,7 @@
-//! Blocks of snapshots that no reachable peer has.
+//! Tracks the blocks that an incoming snapshot references, but that no reachable peer has.
 //!
-//! Such a block may have been deleted after the snapshot was made. If a later snapshot has the same catalog record, the
-//! block is lost, unless a member that is down has a copy.
+//! Such a block may just have been deleted after the snapshot was made. But if a later snapshot has the same catalog
+//! record, the block wasn't deleted: it is lost, unless a member that is down has a copy.
 
 use std::collections::BTreeMap;
 

@@ -40,8 +40,8 @@ pub enum ExchangeMessage {
 pub struct SnapshotExportKeepAlive {
     /// The id of the snapshot export.
     pub export: RemoteRequestId,
-    /// Entries after this index are needed. During the import, the last entry covered by the snapshot; after the
-    /// installation, the last durable entry of the receiver's log.
+    /// The exporting node must keep the log entries after this index. During the import, this is the last entry covered
+    /// by the snapshot; after the installation, the last durable entry of the receiver's log.
     pub after: LogIndex,
 }
 

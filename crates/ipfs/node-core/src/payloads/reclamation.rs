@@ -14,7 +14,7 @@
 //! | more than 4,096 | within ten seconds if all members have the entries, and otherwise after `log_seconds_max` |
 //! | more than 65,536, or any on a full disk | at once, even if a lagging member then needs a snapshot |
 //!
-//! A restart resets this count.
+//! A restart resets the count of waiting blocks.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,8 +34,8 @@ pub(crate) struct PayloadReclaimer {
     checks: BTreeMap<CatalogQueryId, ReclaimCheck>,
     checking: usize,
     sweep: StartupSweep,
-    /// Whether the outstanding page of the store's listing was requested by snapshot cleanup rather than by the sweep.
-    /// Pages have no ids to tell them apart.
+    /// Whether the outstanding request for a page of the store's block listing came from the snapshot cleanup rather
+    /// than from the sweep for orphans. Pages carry no request id, so this flag decides who gets the page.
     is_lent: bool,
     /// The lost tail of the log, until it is recovered. The sweep for orphans waits meanwhile, because the lost
     /// entries' blocks would look like orphans.
@@ -59,8 +59,9 @@ enum StartupSweep {
         after: Option<Multihash>,
         until: u64,
     },
-    /// Waiting for a page, or for the catalog query about its blocks. `again` is the tick at which the sweep restarts
-    /// afterwards, if it has to: a second page requested now could be mistaken for this one.
+    /// The sweep is waiting for a page of the store's listing, or for the catalog query about that page's blocks. If
+    /// the sweep has to start over, `again` is the tick at which it may do so. It first finishes this page, because the
+    /// response to a second request could be mistaken for it.
     Page {
         again: Option<u64>,
     },

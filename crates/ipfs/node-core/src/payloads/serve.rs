@@ -34,8 +34,8 @@ impl PeerFetchServer {
         (ledger, tickets, out): (&mut BlockLedger<P>, &mut RequestIdAllocator, &mut Vec<ExchangeEffect<P>>),
     ) {
         if let Some((_, open)) = self.tickets.get(&(from, fetch.name)).and_then(|serve| self.open.get_mut(serve)) {
-            // Only update the request id, so that a refusal from the read in progress responds to the peer's newest
-            // request.
+            // The block is already being read for this peer, so don't start a second read. Only update the request id,
+            // so that if the read ends in a refusal, that responds to the peer's newest request.
             open.ticket = fetch.ticket;
             return;
         }

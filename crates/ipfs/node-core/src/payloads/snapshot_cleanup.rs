@@ -9,7 +9,8 @@
 //!   append stops the deletions. So every put of a dropped block in this log was either undone by a committed delete or
 //!   will never commit.
 //! - Blocks in a trusted pack can be dropped too, because the snapshot is newer than the entries that needed a local copy.
-//! - A later put doesn't rely on the old copy, because the gate checks the block store, never the catalog.
+//! - A later put doesn't rely on the old copy, because its entry is appended only once the payload is found in the
+//!   block store; a catalog record isn't enough.
 //! - The follower can't become leader before it has the deletes, because a log that lacks a committed entry can't win an
 //!   election. Its log is unchanged, so it can still vote.
 //! - A catalog record without a payload is treated as damage: a read fetches the block or fails.
@@ -17,7 +18,8 @@
 //!   leader, a member that waits for a dropped payload counts as stuck and gets a snapshot.
 //!
 //! If the payloads still don't fit, the follower retries with newer snapshots, at intervals that double from 4 to 30
-//! seconds. Each attempt reads the whole block list, so the interval is at least 50 seconds per million blocks.
+//! seconds. Each attempt reads all of the snapshot's block records, so the interval is at least 50 seconds per million
+//! blocks.
 
 use std::collections::VecDeque;
 
@@ -84,8 +86,8 @@ impl SnapshotCleanup {
         while let Some(&BlockDescriptor { name, .. }) = self.page.front() {
             match chunk.rows.binary_search_by_key(&name, |row| row.named.name) {
                 Ok(index) if chunk.rows.get(index).is_some_and(|row| !is_dispensable(&row.block_refs)) => {}
-                // Keep a block that sorts before this chunk. If the store lists out of order, the block may belong to
-                // an earlier chunk.
+                // Don't delete a block that sorts before this snapshot chunk's range. The store has listed it out of
+                // order, and an earlier chunk may reference it.
                 Err(_) if Some(name) <= chunk.after => {}
                 Err(index) if index == chunk.rows.len() && chunk.rest == ChunkContinuation::More => {
                     return CleanupStep::NextChunk;

@@ -256,8 +256,8 @@ impl SnapshotExports {
     ) {
         let is_over = |export: &mut SnapshotExportState| {
             let kept = export.kept.keep_after(export.pinned);
-            // Count no more than was written since the snapshot: retaining deleted blocks doesn't by itself increase
-            // disk usage.
+            // Cap the export's retention cost at the bytes put since the snapshot: retaining deleted blocks doesn't
+            // increase disk usage unless new blocks are written.
             let bytes = kept.bytes.min(written(export.pinned));
             export.used_at.saturating_add(config.export_ticks_max) <= now
                 || applied.since(export.pinned).max(kept.deleted_blocks) > config.pinned_entries_max

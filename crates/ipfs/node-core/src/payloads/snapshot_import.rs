@@ -8,9 +8,9 @@
 //! chunks of different snapshots are never mixed, and received payloads are kept. While payloads arrive, and afterwards
 //! until the log has caught up, the exporting peer is regularly asked to keep its log.
 //!
-//! A node without enough free space first reads a snapshot's block list only to delete the blocks that aren't on it. A
-//! block that no peer delivers is skipped. An import that can't finish for either reason begins again, with growing
-//! pauses.
+//! A node without enough free space first reads a snapshot's block records only to delete the local blocks that the
+//! snapshot doesn't reference. A block that no peer delivers is skipped. An import that can't finish for either reason
+//! begins again, with growing pauses.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -289,8 +289,9 @@ impl SnapshotImport {
         if self.offer.is_some_and(|(_, least)| opened.manifest.position.index < least) {
             return self.ask(round);
         }
-        // Allow the cleanup only if the snapshot is newer than every local entry. The offer may be outdated, and a
-        // snapshot doesn't reference the blocks of later entries.
+        // A full store may delete the blocks that the snapshot doesn't reference, but only if the snapshot is newer
+        // than every local log entry. The leader's offer may be outdated, and a snapshot doesn't reference the blocks
+        // of later entries.
         let position = opened.manifest.position;
         let supersedes = self.newest < position && round.applied < position.index;
         self.failures.lost.begin();
@@ -524,7 +525,8 @@ impl SnapshotImport {
             self.failures.pauses = self.failures.pauses.saturating_add(1);
             self.ask(round);
         } else if waited == pause / 2 && self.failures.unfit_bytes.is_some() {
-            // Close the export: a peer serves only a few at a time, and other members may need one.
+            // The snapshot doesn't fit in the store, so close its export while waiting to retry: a peer serves only a
+            // few exports at a time, and other members may need one.
             round.out.push(ExchangeEffect::Send { to: *from, message: ExchangeMessage::ExportClosed(*export) });
         }
     }

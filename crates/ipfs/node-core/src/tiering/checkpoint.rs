@@ -52,7 +52,8 @@ impl Checkpointer {
         }
         let removed = match self.survey.refresh(round, &mut self.parents.chunks).await {
             Ok(()) => self.remove_old(round).await?.end(),
-            // Defer the error and continue: an old object whose reads keep failing must not stop new restore points.
+            // The check of the existing checkpoints failed. Return the error later, and continue: an old object whose
+            // reads keep failing must not stop new restore points.
             Err(error @ TieringError::Bucket(_)) => {
                 self.survey = CheckpointCheckResult::default();
                 Err(error)
@@ -103,8 +104,8 @@ impl Checkpointer {
             round.allow_saving().await?;
             let problem = format!("{key} is missing or damaged, so the newest saved state is being replaced");
             round.work.tiering_state.note(TASK, Some(problem));
-            // Commit a checkpoint request unless one is pending. It shows in every member's status until a checkpoint
-            // succeeds.
+            // Request a checkpoint to replace the damaged state, unless one is already requested. The request shows in
+            // every member's status until a checkpoint succeeds.
             if round.tier.published().any(|it| round.tier.checkpoint_wanted <= it.begun) {
                 round.change(TieringChange::WantCheckpoint).await?;
             }
@@ -116,8 +117,8 @@ impl Checkpointer {
         if round.tier.history.is_some() {
             point::share(round, begun, self.parents.checkpoint.insert(backup)).await?;
         }
-        // Back off exponentially. If new checkpoints look damaged too, as when bucket listings lag, full catalog dumps
-        // must not run back to back.
+        // Back off exponentially before replacing a damaged checkpoint. If the replacements look damaged too, as when
+        // bucket listings lag, full catalog dumps would otherwise run back to back.
         let pause = IDLE * ((1 << self.repairs) - 1);
         self.repairs = (self.repairs + 1).min(REPAIR_DOUBLINGS);
         Ok(pause)

@@ -1,5 +1,5 @@
-//! During a move to another bucket, each member compares the copied prefix with its catalog, whose packs don't change
-//! meanwhile.
+//! Checks that the cluster's prefix was copied completely before the cluster moves to another bucket. Each member
+//! compares the copy with its catalog, whose packs don't change meanwhile.
 //!
 //! The move fails if the copy lacks an object that the old bucket has. An object that is missing from both is
 //! tolerated. If the old bucket is unreachable or has no marker, the move needs `--accept-data-loss`. Afterwards the
@@ -20,7 +20,7 @@ impl BucketPrefix {
     /// Turns a random number into the id of a bucket move that accepts data loss, by setting its upper 32 bits. Members
     /// recognize such a move by its id.
     ///
-    /// A move accepts data loss exactly if this function leaves its id unchanged.
+    /// To test whether a move accepts data loss, check that this function leaves its id unchanged.
     #[must_use]
     pub const fn lossy_move_id(random: u64) -> u64 {
         random | 0xffff_ffff_0000_0000
@@ -62,7 +62,7 @@ pub(crate) async fn check(round: &TieringTaskRound<'_>, moved: &BucketTier) -> R
         opened => opened?,
     };
     copy.probe(round.member.node(), round.host.random()).await?;
-    // Tolerate an unreachable old prefix: the member's credentials may work only for the new server.
+    // Continue without the old bucket if it is unreachable: the member's credentials may work only for the new server.
     let old = match round.prefix().await {
         Ok(old) => old.check_marker().await.is_ok().then_some(old),
         Err(_) => None,
@@ -80,8 +80,8 @@ pub(crate) async fn check(round: &TieringTaskRound<'_>, moved: &BucketTier) -> R
         Err(TieringError::NotCopied { key }) if accepts_loss => {
             Err(TieringError::Local(format!("the copy lacks {key}, which the old bucket still has: copy it first")))
         }
-        // The old bucket may serve its marker and still fail other requests. If data loss is accepted, only the copy
-        // has to be reachable.
+        // A bucket request failed, perhaps because the old bucket served its marker but fails other requests. The move
+        // accepts data loss, so only check that the copy in the new bucket is reachable.
         Err(TieringError::Bucket(_)) if accepts_loss => prefixes.copy.check_marker().await,
         checked => checked,
     }

@@ -26,8 +26,8 @@ pub(crate) struct CheckpointDraft {
 
 impl CheckpointDraft {
     /// Opens a catalog view for the checkpoint or restore point that was just begun with `time`, and packs the queued
-    /// blocks. The catalog is an increment over `parent`, or a full dump if there is no parent. The caller holds
-    /// `queue_lock`.
+    /// blocks. The catalog will be saved as an increment over `parent`, or as a full dump if there is no parent. The
+    /// caller holds `queue_lock`.
     pub(crate) async fn take(
         round: &TieringTaskRound<'_>,
         time: u64,
@@ -110,8 +110,8 @@ async fn pack_all(
     let (pack, lacking) = round.pack(blocks).await?;
     for group in lacking.chunks(ASKED_MAX) {
         for block in group {
-            // Start over if a block without a copy has been deleted: the log is no longer retained, so its copy may
-            // have been reclaimed. The next checkpoint won't include it.
+            // No copy of the block was found. If the block has been deleted since the checkpoint began, start over: the
+            // log is no longer retained, so its copy may have been reclaimed. The next checkpoint won't include it.
             round.host.rows().visible(&block.name)?.value.ok_or(TieringError::Outdated)?;
         }
         let are_lost = join_all(group.iter().map(|block| round.member.is_lost(block.name, block.length))).await;

@@ -72,9 +72,9 @@ impl Evictor {
         {
             let compacted = compact(round, through).await?;
             if compacted < through && tiering_state.is_nearly_full(&round.policy) {
-                // The log still needs some of the chosen copies, and puts are waiting for disk space, so evict copies
-                // of a higher rank instead. First add up the copies' sizes again, since blocks that were put during the
-                // first listing may have been counted twice.
+                // The log couldn't be compacted far enough to evict all chosen copies, and puts are waiting for disk
+                // space, so evict copies of a higher rank instead. First add up the copies' sizes again, since blocks
+                // that were put during the first scan of the store may have been counted twice.
                 let (present, ranks) = measure(round, compacted).await?;
                 if round.policy.is_crowded_by(present) {
                     rank = ranks.covering(bytes - low).map_or(rank, |(rank, _)| rank);
@@ -309,7 +309,7 @@ mod tests {
         let access_times = AccessTimes::default();
         let name = Multihash::of(HashCode::Blake3, b"");
         assert_eq!(ranks.covering(1), None);
-        // A store lists its copies in hash order, so the indexes are shuffled.
+        // Add the log indexes in a shuffled order, as a real store would yield them: it lists its copies in hash order.
         for index in (0..100_000).map(|number| LogIndex(number * 61_803 % 100_000 + 1)) {
             ranks.add(access_times.rank(&name, index), 10, index);
         }

@@ -32,7 +32,7 @@ impl RestorePointExpirer {
         let period = round.policy.restore_period.unwrap_or(round.policy.removal_delay).as_secs();
         let clock = self.clock.get_or_insert(RetentionClock::new(history.newest.time));
         let now = clock.advance(round.host.seconds(), period);
-        // With no retention period, expire regardless of timestamps, because those of restore points may be ahead of
+        // With a retention period of zero, expire restore points regardless of their timestamps, which may be ahead of
         // the clock.
         let since = if period == 0 { u64::MAX } else { now.saturating_sub(period) };
         let start = manifest::id(since.min(history.newest.time), round.tier.epoch.0);
@@ -68,7 +68,8 @@ pub(crate) async fn expire(round: &TieringTaskRound<'_>, since: u64) -> Result<O
         oldest = RestorePoint::new(CommandPosition::end_of(backup.position.index), backup.time, backup.base());
         break;
     }
-    // Delete the manifests before their packs are released: a takeover relies on every manifest that it finds.
+    // Delete the expired points' manifests before `Expire` allows their packs to be removed: a cluster that takes over
+    // the prefix assumes that every manifest it finds still has its packs.
     let expired = points.range(..id(oldest.time)).map(|(id, _)| manifest::point_key(id)).collect();
     let refusals = remove(round, expired).await?;
     if oldest != history.oldest {
@@ -86,7 +87,8 @@ pub(crate) async fn unused_chunks(tier: &BucketTier, prefix: &BucketPrefix) -> R
     let old = |name: &str| Some((own_id(tier, name).filter(|id| *id < base)?, format!("{CATALOGS}/{name}")));
     let mut chunks = prefix.list(CATALOGS, old).await?;
     let manifests = prefix.list(MANIFESTS, manifest::parse_id).await?;
-    // Also keep the chunks of manifests that the catalog doesn't record: such a manifest stays for the removal delay.
+    // Keep the chunks of every manifest in the bucket, even one that the catalog doesn't record: such a manifest isn't
+    // deleted until the removal delay has passed.
     let mut kept: BTreeSet<String> = manifests.keys().filter_map(|name| own_id(tier, name)).collect();
     for checkpoint in tier.checkpoints.iter().filter(|it| it.epoch == tier.epoch) {
         match checkpoint.state {

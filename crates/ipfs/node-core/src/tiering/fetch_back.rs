@@ -1,7 +1,7 @@
 //! While a bucket is being detached, each member stores a copy of every packed block.
 //!
-//! It reports that it has every block only after compacting its log past `BeginDetach`, so that a power failure can't
-//! return it to a state in which it evicts. A membership change invalidates all these reports.
+//! A member reports that it has every block only after compacting its log past `BeginDetach`, so that a power failure
+//! can't return it to a state in which it evicts local copies. A membership change invalidates all these reports.
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::store::LIST_LIMIT_MAX;

@@ -1,5 +1,5 @@
-//! Notice objects in the prefix. They record where an epoch forked from the old history, and whether it has adopted
-//! that history.
+//! Small objects in the bucket prefix that record where a new epoch, begun by a takeover or a forced recovery, forked
+//! from the old cluster's history, and whether the new epoch has adopted that history.
 //!
 //! The catalog isn't enough: it soon forgets the fork, and the old cluster can't see an adoption in the new cluster's
 //! catalog.

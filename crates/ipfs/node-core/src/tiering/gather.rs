@@ -87,8 +87,8 @@ impl TieringTaskRound<'_> {
         let (indexes, blocks): (Vec<usize>, Vec<TieredBlock>) = missing(&copies).into_iter().unzip();
         let packed = self.read_packed(prefix, &blocks).await?;
         fill(&mut copies, indexes, packed);
-        // Peers are slow to report that they lack a block. So stop asking after the first miss, and let the next
-        // attempt start at another block.
+        // Ask the peers for the blocks that are still missing. Peers are slow to report that they lack a block, so stop
+        // at the first miss. Start at a random block, so that the next attempt tries other blocks.
         let mut asked = missing(&copies);
         let random = self.host.random() as usize;
         let first = random.checked_rem(asked.len()).unwrap_or(0);

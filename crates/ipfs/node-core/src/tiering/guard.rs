@@ -44,8 +44,8 @@ pub(crate) struct DeleteGuard<'a> {
 }
 
 impl DeleteGuard<'_> {
-    /// Deletes an object, after repeating the ownership check if its result has expired. The marker is read before
-    /// every delete, because a takeover doesn't wait for that expiry.
+    /// Deletes an object, after checking again that this cluster owns the prefix if the cached result has expired. The
+    /// cluster's marker object is read before every delete, because a takeover can happen before that result expires.
     pub(crate) async fn delete(&self, key: &str) -> Result<(), TieringError> {
         self.round.allow_deletes().await?;
         self.prefix.check_marker().await?;
@@ -85,8 +85,8 @@ impl TieringTaskRound<'_> {
         if let Some((time, ownership)) = known.get(self.tier.id) {
             let age_max = match ownership {
                 PrefixOwnership::Sole => age_max,
-                // Don't cache this result: after a takeover the check stops at the missing marker, so it is cheap to
-                // repeat.
+                // Don't reuse a cached finding of a takeover. The ownership check is then cheap to repeat, because it
+                // stops as soon as it finds this cluster's marker missing.
                 PrefixOwnership::Replaced(TieringError::TakenOver { .. }) => 0,
                 PrefixOwnership::Shared(_) | PrefixOwnership::Replaced(_) => age_max.min(PROOF_BEATS),
             };
@@ -128,20 +128,20 @@ impl PrefixOwnershipWatcher {
         let is_settled = failures == self.failures && is_recorded == found_replaced();
         let ownership = round.ownership(if is_settled { WATCH_BEATS } else { 0 }).await;
         if ownership.is_err() && self.saw_record && !is_recorded {
-            // Another member has cleared the replacement record, so its check is newer. Drop this member's cached
-            // result.
+            // Another member has cleared the catalog's record that the cluster was replaced, so that member's ownership
+            // check is newer. Drop this member's cached result.
             known.forget_result();
         }
         self.saw_record = is_recorded;
-        // Retry soon. The check may have found an unknown checkpoint or restore point, and needs a leader to find out
-        // which cluster saved it.
+        // The ownership check couldn't finish, so retry soon. It may have found an unknown checkpoint or restore point,
+        // and needs a leader to find out which cluster saved it.
         if matches!(ownership, Err(TieringError::Cluster(_) | TieringError::Outdated)) {
             return Ok(1);
         }
         let updated = match (is_recorded, found_replaced()) {
             (false, true) => {
-                // End the startup wait before the commit, which may have to wait for a quorum. This member already
-                // refuses writes.
+                // End the wait for the startup ownership check now, because committing the replacement record may have
+                // to wait for a quorum. This is safe: this member already refuses writes.
                 known.end_startup();
                 round.member.change_reference(record.set(tier)).await
             }

@@ -60,8 +60,9 @@ pub trait TieringMember: TieringHost {
     fn members(&self) -> Vec<NodeId>;
 
     /// Whether this member's catalog may be saved in a checkpoint or restore point: there is no catalog alarm, or the
-    /// alarm names only other members and this one has passed the audit's recount. This never permits a delete. The
-    /// default trusts no catalog during an alarm.
+    /// alarm names only other members and this one has passed the audit's recount of the holders that protect each
+    /// block from GC. A true result doesn't permit deleting from the bucket. The default trusts no catalog during an
+    /// alarm.
     ///
     /// # Errors
     /// The catalog can't be read.

@@ -83,7 +83,7 @@ async fn record(
     let nonce = object.0 as u32;
     let time = host.seconds();
     match host.change(tier, TieringChange::Inherit { id, epoch, nonce, length, written, time }).await {
-        // Skip this pack: a pack of another epoch has the same id.
+        // The catalog refused to record the pack, because a pack of another epoch has the same id. Skip it.
         Err(TieringError::Outdated) => return Ok(()),
         opened => opened?,
     };

@@ -61,8 +61,8 @@ impl PackCompactor {
             repack_readable(round, &due).await?;
         }
         repacked?;
-        // Walk without pauses in two cases: a new leader should soon reach the pack where the old one stopped, and a
-        // purge takes several walks.
+        // Scan the pack records without pauses in two cases: during a new leader's first scan, so that it soon reaches
+        // the pack where the old leader stopped, and during a purge, which takes several scans.
         self.has_walked |= self.after == CommandPosition::ZERO;
         let hurries = !self.has_walked || round.tier.purged < round.tier.purge_wanted;
         refusals.end().map(|()| if hurries && self.after != CommandPosition::ZERO { 0 } else { IDLE })
@@ -81,14 +81,15 @@ async fn advance(round: &TieringTaskRound<'_>, pack: &PackRecord) -> Result<(), 
         PackState::Open if !round.work.uploader.is_uploading(pack) => TieringChange::Seal(pack.id),
         _ if pack.live.blocks == 0 && round.host.rows().is_suspect()? => return Ok(()),
         PackState::Sealed if pack.live.blocks == 0 && !tier.holds(pack) => TieringChange::Condemn(pack.id, now),
-        // Keep the pack until the sweep has checked the bucket: after a bucket move, it may be needed to recover the
-        // blocks of a missing pack.
+        // Don't delete the pack until the sweep has compared the bucket with the catalog: after a bucket move, another
+        // pack may be missing, and this one may be needed to recover its blocks.
         PackState::Condemned { .. } if tier.is_in_doubt => return Ok(()),
         PackState::Condemned { .. } if tier.history.is_some_and(|history| history.holds(pack)) => return Ok(()),
         PackState::Condemned { time }
             if tier.owns(pack.epoch) && !waits(time) && !may_have_unplaced_blocks(tier, pack) =>
         {
-            // Keep an adopted epoch's pack until the sweep has deleted that epoch's checkpoints and restore points.
+            // Don't delete a pack of an earlier, adopted epoch until the sweep has deleted that epoch's checkpoints and
+            // restore points, which may refer to it.
             if !is_urgent && pack.epoch != tier.epoch && round.work.orphans.lock().cleared_epochs < tier.adopted.len() {
                 return Ok(());
             }
@@ -120,7 +121,8 @@ async fn repack_readable(round: &TieringTaskRound<'_>, packs: &[&PackRecord]) ->
             Err(error) => return Err(error),
         }
     }
-    // A single small pack has nothing to merge with, and would be rewritten in every round.
+    // Don't repack a single intact pack whose blocks are all live: it has no other pack to merge with, and would be
+    // rewritten unchanged in every round.
     let is_futile = matches!(readable[..], [pack] if !pack.is_damaged && pack.live.blocks == pack.written.blocks);
     if is_futile || readable.len() == packs.len() { Ok(()) } else { repack(round, &readable).await }
 }

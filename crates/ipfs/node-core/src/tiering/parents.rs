@@ -159,9 +159,11 @@ fn is_outgrown(round: &TieringTaskRound<'_>, parent: &BackupManifest) -> bool {
     let bytes = |layer: &DumpLayer| layer.chunks.iter().map(|(length, _)| length).sum::<u64>();
     bytes(dump) <= increments.iter().map(bytes).sum::<u64>().max(round.policy.small_catalog_bytes)
         || layers.len() >= CHECKPOINT_LAYERS_MAX
-        // A dump from before a purge request still lists the multihashes of the purged blocks.
+        // Don't build on a catalog dump from before a purge request: it still lists the multihashes of the purged
+        // blocks.
         || dump.position.index < round.tier.purge_wanted.index()
-        // A purge drops the earlier checkpoints, so the checkpoints that it stores must be independent of each other.
+        // During a purge, store only full checkpoints. The purge drops the earlier checkpoints, so the new ones must be
+        // independent of each other.
         || round.policy.checkpoints_kept > 1 && round.tier.purged < round.tier.purge_wanted
 }
 

@@ -76,8 +76,8 @@ pub(crate) async fn create(
     parent: &BackupManifest,
 ) -> Result<BackupManifest, TieringError> {
     let prefix = round.prefix().await?;
-    // Check the bucket first. Otherwise each failed attempt during an outage would use up a timestamp, and the
-    // timestamps would run ahead of the clock.
+    // Check that the bucket is reachable before committing `Begin`. Otherwise each failed attempt during an outage
+    // would use up a restore point timestamp, and the timestamps would run ahead of the clock.
     prefix.check_marker().await?;
     round.allow_saving().await?;
     let lock_guard = round.work.queue_lock.lock().await;
@@ -92,8 +92,8 @@ pub(crate) async fn create(
     Ok(draft.backup)
 }
 
-/// Publishes the checkpoint `begun` as a restore point too, which can outlast the checkpoint. If it is too late for
-/// that, requests a new restore point.
+/// Publishes the checkpoint `begun` as a restore point too, which can outlast the checkpoint. If the catalog refuses
+/// that as outdated, requests a new restore point instead.
 pub(crate) async fn share(
     round: &TieringTaskRound<'_>,
     begun: CommandPosition,

@@ -32,8 +32,9 @@ pub struct TieringPolicy {
     pub scrub_interval: Option<Duration>,
     /// The maximum rate at which the scrub reads packs, in bytes per second; 4 MiB by default.
     pub scrub_bytes_per_second: u64,
-    /// Whether the default scrub rate rises with the total size of the packs, so that a pass takes at most half of
-    /// `scrub_interval`; true by default.
+    /// Whether the scrub may read faster than `scrub_bytes_per_second` as the total size of the packs grows, so that a
+    /// pass takes at most half of `scrub_interval`; true by default. Has an effect only while `scrub_bytes_per_second`
+    /// has its default value.
     pub scrub_follows_size: bool,
     /// The pause of an idle task, called a *beat*; 100 ms by default. All other pauses are multiples of it.
     pub beat: Duration,

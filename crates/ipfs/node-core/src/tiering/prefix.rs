@@ -63,7 +63,8 @@ impl BucketPrefix {
         Ok(bucket_prefix)
     }
 
-    /// Opens a prefix that has a marker. The marker proves that the member reaches the same server as the others.
+    /// Opens a prefix, and checks that it has the cluster's marker object. The marker proves that this member reaches
+    /// the same server as the other members.
     ///
     /// # Errors
     /// The request failed, or the marker is missing.
@@ -102,7 +103,8 @@ impl BucketPrefix {
         }
         self.refuse_rival().await?;
         self.mark().await?;
-        // Check again, and withdraw the marker if a takeover happened between the first check and the put.
+        // Check again for another cluster's marker. If a takeover happened between the first check and the write of
+        // this cluster's marker, delete that marker again.
         let alone = self.refuse_rival().await;
         if matches!(alone, Err(TieringError::TakenOver { .. })) {
             self.delete_unmarked(&self.marker).await?;
@@ -292,14 +294,15 @@ fn call_key() -> String {
     format!("{PROBES}/{CALL}")
 }
 
-/// The start of the content of a call object from `epoch`, by which that epoch's members know to leave it alone. A
-/// takeover's call object contains only a line break, so members of every epoch delete it.
+/// The start of the content of a call object (a probe that running members delete to show that they are alive) from
+/// `epoch`. That epoch's own members recognize it, and leave the object alone. A takeover's call object contains only a
+/// line break, so members of every epoch delete it.
 fn call_prefix(epoch: ClusterHistoryEpoch) -> String {
     format!("{:08x} ", epoch.0)
 }
 
-/// The content of the call object that `node` writes. It includes the node id, so that a new call from another node
-/// can't hide that this one was deleted.
+/// The content of the call object (a probe that running members delete) that `node` writes. It includes the node id, so
+/// that if the object is deleted and another node writes a new one, `node` still notices the deletion.
 fn call_of(epoch: ClusterHistoryEpoch, node: NodeId) -> String {
     format!("{}{}\n", call_prefix(epoch), node.0)
 }

@@ -42,8 +42,8 @@ fn fitting(work: &TieringContext, blocks: &[Block]) -> usize {
 }
 
 async fn keep(work: &TieringContext, block: Block) {
-    // Store only a block that can be evicted again. It may have been deleted since the read, and a copy that can't be
-    // evicted would take up space that puts need.
+    // Cache the block locally only if it can be evicted again. It may have been deleted since the read, and a copy that
+    // can't be evicted would take up space that puts need.
     if matches!(work.member.rows().evictable(&[*block.multihash()]).as_deref(), Ok([Some(_)])) {
         let _the_pack_has_it = work.member.keep(block).await;
     }

@@ -6,8 +6,8 @@ use blockraft_blocks::Block;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-/// A bounded queue with a single consumer. Reads never wait for the disk: if the queue is full, the block is dropped,
-/// and offered again at a later read.
+/// A bounded, single-consumer queue of blocks that were read from the bucket and are to be cached locally. Reads never
+/// wait for the disk: if the queue is full, the block is dropped, and offered again at a later read.
 #[derive(Debug, Default)]
 pub(crate) struct PromotionQueue {
     /// The queued blocks, and their total size in bytes.

@@ -48,7 +48,8 @@ pub(crate) async fn round(round: &TieringTaskRound<'_>) -> Result<PauseBeats, Ti
     // first checkpoint after the request is full, so it builds on none of them.
     let changed =
         if tier.history.is_some() { changed.max(CommandPosition::end_of(tier.purge_wanted.index())) } else { changed };
-    // Two independent checkpoints replace the old ones, so that one lost object can't destroy all saved states.
+    // Drop the old checkpoints only once there are two independent new ones (or one, if only one is kept), so that one
+    // lost object can't destroy all saved states.
     if round.policy.checkpoints_kept.clamp(1, 2) <= tier.published().filter(|it| changed < it.begun).count() {
         round.delete_guard().await?;
         for old in tier.published().filter(|checkpoint| checkpoint.begun < changed) {

@@ -61,7 +61,8 @@ pub async fn read(
         {
             return Ok(Some(block));
         }
-        // Catch up before retrying: the block may have been repacked, and its old pack deleted.
+        // The pack didn't yield the block. Catch up with the log before retrying: the block may have been repacked, and
+        // its old pack deleted.
         source.catch_up().await?;
         if attempt == PackReadCachePolicy::Again && rows.located(&name)?.is_some_and(|now| now.pack.id == pack.id) {
             tiering_state.suspect(pack.id);

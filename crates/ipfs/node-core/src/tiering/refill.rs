@@ -74,8 +74,8 @@ impl LocalStoreRefiller {
 
     async fn count(&mut self, round: &TieringTaskRound<'_>) -> Result<(), TieringError> {
         if self.counted.is_none() {
-            // Catch up before the first count: that may install a snapshot, which adds packed blocks without their
-            // payloads.
+            // Catch up with the log before first counting the missing bytes: catching up may install a snapshot, which
+            // adds packed blocks without their payloads.
             round.member.catch_up().await?;
         }
         let snapshots = round.host.rows().installed_snapshots();
@@ -96,7 +96,8 @@ impl LocalStoreRefiller {
         *round.work.tiering_state.lacking_bytes.lock() = Some(all);
         round.work.tiering_state.counted_snapshots.store(snapshots, Ordering::SeqCst);
         let now = round.host.now();
-        // Spend about 1% of the time on counting. The upper limit on the pause guards against a clock jump.
+        // Pause for 100 times as long as this count of the missing bytes took, so that counting takes about 1% of the
+        // time. The upper limit on the pause guards against a clock jump.
         let rest = (100 * now.saturating_sub(begun)).min(REST_MAX).max(round.policy.beat * RECOUNT_BEATS);
         let after = if self.wanted == 0 { CommandPosition::ZERO } else { self.after };
         *self = Self { counted: Some((now, rest)), wanted, after, adopted: round.tier.adopted.len() };

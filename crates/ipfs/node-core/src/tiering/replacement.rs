@@ -1,9 +1,11 @@
-//! The catalog's record that the cluster was replaced. It outlasts restarts, and reaches members without bucket access.
+//! The catalog's record that the cluster was replaced: another cluster has taken over its bucket prefix, or the prefix
+//! holds a newer history. It outlasts restarts, and reaches members without bucket access.
 //!
 //! The record contains the bucket attachment's id and the epoch. So it applies to no cluster that a restore, a takeover
 //! or a forced recovery creates from this catalog, whichever release does that.
 //!
-//! It is the reference `blockraft/replaced`. Only a successful check that began after the record was read deletes it.
+//! It is the reference `blockraft/replaced`. Only a successful check of the prefix's ownership that began after the
+//! record was read deletes it.
 
 use blockraft_catalog::tiering::BucketTier;
 use blockraft_catalog::{

@@ -82,8 +82,8 @@ pub(crate) async fn sweep(round: &TieringTaskRound<'_>, cause: SweepReason) -> R
     prefix.update_notices(&round.tier).await?;
     let mut packs = prefix.list(PACKS, |name| PackId::parse(name.strip_suffix(".car")?)).await?;
     let mut indexes = prefix.list(INDEXES, PackId::parse).await?;
-    // Compare the listing with the pack records. They are read after the listing, and reflect at least the position
-    // `round.seen`.
+    // Compare the bucket listing with the catalog's pack records. The records are read after the listing, and reflect
+    // at least the log position `round.seen`.
     let mut after = CommandPosition::ZERO;
     let mut unfinished = BTreeMap::new();
     loop {
@@ -122,7 +122,8 @@ pub(crate) async fn sweep(round: &TieringTaskRound<'_>, cause: SweepReason) -> R
     }
     let is_orphan = |object: &PackId| {
         let (epoch, id) = origin_of(*object);
-        // A pack after `round.seen` isn't an orphan: it may have a record that this member has yet to apply.
+        // A pack whose id (a log position) is after `round.seen` isn't an orphan: it may have a catalog record that
+        // this member has yet to apply.
         if epoch == round.tier.epoch { id <= round.seen } else { round.tier.owns(epoch) }
     };
     let packs = packs.into_keys().filter(is_orphan).map(PackId::pack_key);
@@ -159,7 +160,8 @@ async fn remove_orphans(
     let delay = if cause == SweepReason::Purge { Duration::ZERO } else { round.policy.removal_delay };
     let Some(orphans) = round.work.orphans.lock().due(orphans, round.host.now(), delay) else { return Ok(()) };
     let mut refusals = DeferredErrors::default();
-    // Delete manifests first. If one can't be deleted, the remaining objects are kept too.
+    // Delete the orphaned manifests first. If one can't be deleted, stop, because it may still refer to the remaining
+    // objects.
     for key in orphans.iter().rev() {
         let delete = guard.delete(key);
         if key.starts_with(MANIFESTS) { delete.await } else { refusals.attempt(delete).await }?;
@@ -234,7 +236,8 @@ fn is_stale(tier: &BucketTier, subdirectory: &str, name: &str) -> bool {
     if subdirectory != MANIFESTS && expires || subdirectory == CATALOGS && has_layers {
         return false;
     }
-    // Ids sort by time. A later id in this epoch may belong to a checkpoint that this member hasn't applied yet.
+    // Checkpoint ids sort by time. An id of this epoch that is later than the last checkpoint begun isn't stale: this
+    // member may just not have applied that checkpoint's log entry yet.
     let is_begun = ClusterHistoryEpoch(epoch) != tier.epoch || id <= manifest::id(tier.checkpoint_time, epoch);
     tier.owns(ClusterHistoryEpoch(epoch))
         && is_begun

@@ -67,8 +67,8 @@ impl BucketPrefix {
         for marker in holders.chain([CLUSTER_MARKER.to_owned()]).filter(|marker| *marker != self.marker) {
             self.delete_signal(&marker).await?;
         }
-        // Check the manifest again. A manifest is deleted before its packs, so if it still exists, no DELETE in flight
-        // can remove the last copy of a block.
+        // Check again that the manifest exists, now that the old cluster can start no more deletes. A manifest is
+        // deleted before its packs, so if it still exists, no DELETE in flight can remove the last copy of a block.
         self.check_manifest(id).await?;
         self.check_marker().await?;
         self.note_fork(id, epoch).await?;
@@ -108,8 +108,9 @@ impl BucketPrefix {
             epochs.push(ClusterHistoryEpoch(next));
         }
         let has_saved = states.keys().any(|id| is_of(&epochs, id));
-        // The state that was taken over must still exist. There is no fork notice if an earlier release made the
-        // takeover, or if it failed early; then require that the new cluster has saved nothing.
+        // A takeover can be undone only if the checkpoint or restore point that it started from still exists. The fork
+        // notice names that state, but is missing if an earlier release made the takeover, or if it failed early; then
+        // require that the new cluster has saved nothing.
         let mut is_intact = origin.map_or(!has_saved, |id| states.contains_key(&id));
         for epoch in epochs {
             is_intact &= !self.has_adopted(epoch).await?;
@@ -143,7 +144,8 @@ impl BucketPrefix {
             let (epoch, id) = origin_of(PackId::parse(name.strip_suffix(".car")?)?);
             (id.index().0 < ENTRIES_MAX).then_some(epoch)
         };
-        // List chunks rather than manifests: chunks are uploaded first, and their manifest may still be in flight.
+        // Find the epochs that have saved states by listing catalog chunks rather than manifests: chunks are uploaded
+        // first, and their manifest may still be in flight.
         let ids = self.list(CATALOGS, |name| manifest::parse_id(name.split('.').next()?)).await?;
         let mut epochs: BTreeSet<ClusterHistoryEpoch> = self.list(PACKS, of_pack).await?.into_keys().collect();
         epochs.extend(ids.keys().filter_map(|id| epoch_of(id)));

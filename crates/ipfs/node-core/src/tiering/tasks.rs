@@ -122,8 +122,8 @@ impl TieringTasks {
         let member = &self.0.member;
         member.catch_up().await?;
         let Some(round) = self.0.round(&[TierPhase::Attached, TierPhase::Detaching])? else { return Ok(()) };
-        // After the timeout, also confirm that there is a leader. A check that has found an unknown checkpoint waits
-        // for one, and that wait must not be mistaken for an unresponsive bucket.
+        // Let the ownership check time out only if there is a leader, which `catch_up` confirms. A check that has found
+        // an unknown checkpoint waits for a leader, and that wait must not be mistaken for an unresponsive bucket.
         let timeout = member.sleep(TieringState::FIRST_CHECK_TIMEOUT).then(|()| member.catch_up());
         let result = select(pin!(round.check_prefix()), timeout).await.factor_first().0;
         match result {
@@ -216,7 +216,8 @@ impl TaskFailure<'_> {
     fn note(&self, error: Option<&TieringError>) {
         let Self(tiering_state, task) = *self;
         match error {
-            // Elections and other changes in the cluster aren't failures of the bucket.
+            // Don't report these errors: they come from elections and other changes in the cluster, not from the
+            // bucket.
             Some(TieringError::Outdated | TieringError::Cluster(_)) => {}
             Some(error) if !tiering_state.note(task, Some(error.to_string())) => {
                 warn!(chore = task, %error, "bucket_chore_failed");

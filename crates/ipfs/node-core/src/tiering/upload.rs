@@ -127,7 +127,8 @@ impl ReservedPack {
         let Self { pack, bytes, index, _in_flight } = self;
         let object = object_of(&pack);
         let digest = |bytes: Bytes| move || Multihash::of(HashCode::Blake3, &bytes);
-        // Comparing digests means that the uploaded bytes and the bytes read back needn't be in memory together.
+        // Hash the pack before uploading it, to verify it when it is read back. With a digest, the uploaded bytes and
+        // the bytes read back needn't be in memory together.
         let written = host.aside(digest(bytes.clone())).await?;
         prefix.put(&object.pack_key(), bytes).await?;
         prefix.put(&object.index_key(), index.encode()).await?;

@@ -62,8 +62,8 @@ impl AuditRecords {
             audit.index = index;
             audit.begun = begun;
             audit.members = members.iter().map(|node| (*node, finding(*node))).collect();
-            // Clear an alarm only if all members were compared in a round with a recount: equal digests don't prove
-            // that the counts are right.
+            // Clear a catalog alarm only if all members were compared in a round that also recounted each block's
+            // holders: equal catalog digests don't prove that those counts are right.
             let is_refuted = audit.uncompared() == 0 && scope != CatalogAuditScope::Digests;
             audit.alarm = fault_among(&audit.members).or(self.alarm().filter(|_| !is_refuted));
         }
@@ -85,7 +85,7 @@ impl AuditRecords {
     }
 
     /// Whether the catalog of `node` can be trusted: either there is no alarm, or the alarm lists only other members
-    /// and `node` has passed a recount since it was raised.
+    /// and `node` has passed a recount of its blocks' holders since the alarm was raised.
     pub(crate) fn trusts(&self, node: NodeId) -> bool {
         match (self.record::<(LogIndex, _)>(AUDIT_ALARM), self.record::<(LogIndex, _)>(&report_name(node))) {
             (Some((raised, CatalogAlarm::Differs(named))), Some((round, AuditFinding::Read { faults, .. }))) => {
@@ -114,8 +114,8 @@ impl AuditRecords {
     }
 }
 
-/// Derives the catalog alarm that the members' findings call for, if any. When digests differ, a member that passed the
-/// recount is trusted over a majority that failed it.
+/// Derives the catalog alarm that the members' findings call for, if any. When the catalog digests differ, a member
+/// that passed the recount of its blocks' holders is trusted over a majority that failed it.
 pub(super) fn fault_among(members: &[(NodeId, AuditFinding)]) -> Option<CatalogAlarm> {
     let read = members.iter().filter_map(|(node, finding)| match finding {
         AuditFinding::Read { digest, faults } => Some((*node, *digest, faults.unwrap_or(0))),
@@ -126,7 +126,8 @@ pub(super) fn fault_among(members: &[(NodeId, AuditFinding)]) -> Option<CatalogA
         *votes.entry(digest).or_insert(0) += 1;
     }
     if votes.is_empty() {
-        // No member passed the recount, so let all of them vote: the majority digest still shows which members differ.
+        // No member passed the recount of the blocks' holders, so count every member's digest: the majority digest
+        // still shows which members' catalogs differ.
         read.clone().for_each(|(_, digest, _)| *votes.entry(digest).or_insert(0) += 1);
         if votes.len() <= 1 {
             return (votes.len() == 1).then_some(CatalogAlarm::Miscounted);

@@ -5,8 +5,9 @@
 //! a problem within an hour. After startup, a node first waits one period, but at least a minute and at most an hour. Each
 //! member reads its entire catalog on one thread, without the scrub's rate limit.
 //!
-//! The recount trusts the recorded links, and doesn't verify pin sizes. Until a comparison detects a wrong count, garbage
-//! collection uses it, and a backup may copy it. A restored cluster has no alarm until its own first comparison.
+//! An audit can also *recount* each block's holders, which protect it from GC. The recount trusts the recorded links,
+//! and doesn't verify pin sizes. Until a comparison detects a wrong count, garbage collection uses it, and a backup may
+//! copy it. A restored cluster has no alarm until its own first comparison.
 
 use core::error::Error;
 use core::time::Duration;
@@ -70,8 +71,8 @@ impl Auditor {
         let members = node.audited_members();
         let audit = records.audit(&members);
         if audit.members.contains(&(own, AuditFinding::Awaited))
-            // Wait until the round's entry is fully applied: its reference is visible shortly before the audit read
-            // begins.
+            // Wait until the log entry that begins the audit round is fully applied: the round's record becomes visible
+            // shortly before this member starts reading its catalog.
             && audit.index <= shared.rows.state().position.index
             && let Some(finding) = shared.readings.finding(audit.index)
         {
@@ -128,8 +129,8 @@ pub(super) fn is_due(audit: &CatalogAudit, period: Duration, age: Duration, upti
     let rest = match (&audit.alarm, audit.uncompared()) {
         // Wait longer while a report is outstanding: a new round would cancel a slow member's catalog read.
         _ if is_awaited(audit) => period.clamp(HOUR, DAY),
-        // Follow up with a recount soon. It may show that the majority is wrong, and should run before an operator
-        // rebuilds the intact member.
+        // There is an alarm, but not every member has recounted its blocks' holders, so start another round soon. The
+        // recount may show that the majority is wrong, and should run before an operator rebuilds the intact member.
         (Some(_), 0) if lacks_recount => MINUTE,
         (Some(_), _) => period.min(HOUR),
         (None, 1..) => period.min(DAY),

@@ -42,7 +42,8 @@ pub(crate) async fn write_together(store: &dyn BlockStore, blocks: &[VouchedBloc
 /// the bytes in the log.
 pub(crate) async fn write_at_stop(store: &dyn BlockStore, blocks: Vec<VouchedBlock>) {
     let error: Box<dyn Error> = match timeout(STOP_TIMEOUT, write_committed(store, &blocks)).await {
-        // `Closed` means that an earlier, cancelled shutdown has already attempted the write.
+        // A closed store isn't a failure: it means that an earlier, cancelled shutdown has already attempted this
+        // write.
         Ok(Ok(()) | Err(WriteError::Closed)) => return,
         Ok(Err(error)) => error.into(),
         Err(late) => late.into(),

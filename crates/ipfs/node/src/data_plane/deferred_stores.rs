@@ -33,8 +33,8 @@ impl DeferredBlockWrites {
         Self { delay: DELAY_MAX.min(stall_time / 6), waiting: Mutex::default(), filled: Notify::new() }
     }
 
-    /// Adds blocks. If the result is true, the caller must [take](Self::take) and store all waiting blocks, at the latest
-    /// when they are [due](Self::due).
+    /// Adds blocks to the buffer. Returns true if they are the first to wait there: the caller must then
+    /// [take](Self::take) and store all waiting blocks, at the latest when they are [due](Self::due).
     #[must_use]
     pub(crate) fn add(&self, blocks: Vec<VouchedBlock>) -> bool {
         let mut waiting = self.lock();
@@ -119,7 +119,7 @@ mod tests {
             tokio::join!(biased; deferred.due(), async { assert!(!deferred.add(second)) });
             assert_eq!(begun.elapsed(), wait);
 
-            // Blocks that are added next start a new batch.
+            // Once the waiting blocks are taken, the next block starts a new batch with a new delay.
             deferred.take();
             assert!(deferred.add(many(1)));
             deferred.due().await;

@@ -151,7 +151,7 @@ impl EffectExecutor {
                     self.scrub.send_modify(|state| state.is_search_due = true);
                 }
             }
-            // Nothing to do here: the append gate passes these effects directly to the Raft driver.
+            // Nothing to do here: the `AppendGate` passes these effects directly to the Raft driver.
             ExchangeEffect::GateMoved
             | ExchangeEffect::ProposalReady { .. }
             | ExchangeEffect::ProposalRefused { .. }
@@ -266,7 +266,7 @@ impl EffectExecutor {
     fn store_failure(&self, attempt: &'static str, name: Multihash, error: WriteError) -> StoreFailure {
         match error {
             WriteError::Full { .. } | WriteError::TooManyFiles => {
-                // Only at debug level: the gate logs a full store once, instead of once per block.
+                // Log each refused block only at debug level: `DataPlaneAppendGate` warns once that the store is full.
                 debug!(%name, attempt, error = &error as &dyn std::error::Error, "no_room");
                 StoreFailure::Full
             }
@@ -289,8 +289,8 @@ impl EffectExecutor {
                 self.tell(ExchangeInput::StoreListed { entries, next: page.next });
             }
             Err(error) => {
-                // Report an empty listing. The cleanup of orphaned blocks is best effort: those from an earlier run
-                // then stay until the next start.
+                // The store's blocks couldn't be listed, so report an empty listing. The cleanup of orphaned blocks is
+                // best effort: orphans from an earlier run then stay until the next start.
                 warn!(error = &error as &dyn std::error::Error, "store_listing_failed");
                 self.tell(ExchangeInput::StoreListed { entries: Vec::new(), next: None });
             }
@@ -473,7 +473,7 @@ fn in_groups<T>(items: Vec<T>, items_max: usize) -> impl Iterator<Item = Vec<T>>
     let mut items = items.into_iter();
     core::iter::from_fn(move || match items.len() {
         0 => None,
-        // The last group reuses the list's memory.
+        // Collect the last group from the iterator itself, so that it reuses the original vector's allocation.
         left if left <= items_max => Some(core::mem::take(&mut items).collect()),
         _ => Some(items.by_ref().take(items_max).collect()),
     })

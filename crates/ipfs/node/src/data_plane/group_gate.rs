@@ -1,5 +1,5 @@
-//! The node's `AppendGate`, which connects the data plane to the consensus loop, and batches the data plane's inputs
-//! and effects.
+//! The node's `AppendGate`, which holds log entries back until their payloads are stored. It connects the data plane to
+//! the consensus loop, and batches the data plane's inputs and effects.
 //!
 //! A small block causes 13 inputs and 10 effects in a cluster of three. In batches, they share their locks and
 //! wake-ups, and are copied less often.

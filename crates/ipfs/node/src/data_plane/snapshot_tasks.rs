@@ -136,7 +136,8 @@ impl ChunkRequest {
 
 /// Imports snapshots, one after the other, until the queue is closed.
 pub(crate) async fn import_all(
-    // Arguments are dropped in reverse order, so this guard outlives the importer's storage handle.
+    // Keep this parameter first. Parameters are dropped in reverse order, so the guard reports the disk work as
+    // finished only after the importer's storage handle is dropped.
     work_token: DiskWorkGuard,
     mut importer: SnapshotImporter<Arc<dyn Table>>,
     mut jobs: UnboundedReceiver<SnapshotImportJob>,

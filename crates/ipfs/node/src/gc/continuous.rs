@@ -156,8 +156,9 @@ impl GarbageCollector {
             GcStage::RestsUntil(_) => *walk = GcWalk { stage: GcStage::Walks, ..GcWalk::default() },
             GcStage::Walks => {}
             GcStage::New => {
-                // Send an empty GC command. Until the cluster's first GC command, an import protects all blocks;
-                // afterwards, its blocks are protected by their age.
+                // Send a GC command without blocks, to switch the catalog to age-based protection. Until the cluster's
+                // first GC command, an open import protects all blocks; afterwards, its blocks are protected by their
+                // age.
                 self.collect(&[], LogIndex::ZERO).await?;
                 let GcPolicy { grace, blocks_per_second, .. } = policy;
                 info!(grace_seconds = grace.as_secs(), blocks_per_second, "began_to_collect");
@@ -208,7 +209,8 @@ impl GarbageCollector {
     /// size of the deleted blocks; `None` while an import protects all blocks.
     async fn collect(&self, names: &[Multihash], before: LogIndex) -> Result<Option<(u64, u64)>, WriteError> {
         let mut all = (0, 0);
-        // Send one GC command even if there is no block to delete.
+        // Send one GC command even if there is no block to delete: the cluster's first GC command changes how imports
+        // protect blocks.
         let lists = if names.is_empty() { vec![Names::default()] } else { Names::lists(names).collect() };
         for names in lists {
             match self.writer.run(DagCommand::CollectOlder { names, before }).await?.dag {

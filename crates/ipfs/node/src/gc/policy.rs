@@ -50,7 +50,7 @@ pub(crate) struct GcState {
     pub(crate) policy: Mutex<GcPolicy>,
     ages: Mutex<EntryAges>,
     /// Recent read indexes, each with an instant from before it was requested. Log entries after such an index were
-    /// committed after that instant, which limits their age.
+    /// committed after that instant, which gives an upper limit for the entries' age.
     read_indexes: Mutex<VecDeque<(Instant, LogIndex)>>,
     pub(crate) guard: IncompletePinGcGuard,
     /// The pin that paused the last attempt to collect.
@@ -121,8 +121,9 @@ fn renewed_after(grace: Duration) -> Duration {
     grace / 4
 }
 
-/// The age from which a block may be collected: the grace period plus the renewal age, because a put doesn't reset the
-/// age of a block that is younger than the renewal age.
+/// The age from which a block may be collected: the grace period plus the renewal age. The renewal age is the minimum
+/// age at which putting a block again resets its age, so a block may have been put that much more recently than its age
+/// suggests.
 fn collected_after(grace: Duration) -> Duration {
     grace.saturating_add(renewed_after(grace))
 }

@@ -105,7 +105,8 @@ impl CommitGroup<'_> {
         }
         let callers = self.jobs.len() + self.node.shared.mfs_inbox.waiting();
         for (job, refusal) in self.jobs {
-            // A refusal may depend on earlier changes in the group, so it is valid only if those were committed.
+            // A change may have been refused because of earlier changes in the same group, so report the refusal only
+            // if those were committed.
             job.end(match &ended {
                 Ok(releasing) => refusal.map_or(JobOutcome::Done(*releasing), JobOutcome::Refused),
                 Err(halt) => JobOutcome::Halted(halt.clone()),
@@ -212,8 +213,8 @@ impl CommitGroup<'_> {
             WriteError::NotProposed { .. } | WriteError::Unknown { .. } | WriteError::Stopping => {
                 CommitFailure::Put(BlockAccessError::new("putting blocks", error))
             }
-            // Let each change retry separately: the error, such as a block over the size limit, may be due to only one
-            // of them.
+            // Let each change in the group retry separately: the error, such as a block over the size limit, may be due
+            // to only one of them.
             _ => CommitFailure::Deferred,
         });
         match done.transpose().inspect_err(note) {

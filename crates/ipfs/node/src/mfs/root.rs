@@ -198,8 +198,8 @@ impl Mfs {
                 if !matches!(changed, Err(NodeMfsError::Change(MfsError::Overtaken))) {
                     break;
                 }
-                // Another change modified the file, so redo the write on its new version. No permit is held here, so
-                // other changes can proceed meanwhile.
+                // Another change modified the file, so redo the write on its new version. The MFS commit permit isn't
+                // held here, so other changes can proceed meanwhile.
                 let again = self.draft(blocks).await?.rewrite(written).await?;
                 changed = self.publish(blocks, &Change::Write(again)).await;
             }
@@ -209,8 +209,9 @@ impl Mfs {
 
     async fn publish(&self, blocks: &dyn BlockAccess, change: &Change) -> Result<(), NodeMfsError> {
         if !matches!(change, Change::Write(_)) {
-            // Do a dry run before taking the commit permit, so that fetching blocks from peers or the bucket doesn't
-            // block other changes. A write has already read the blocks on its path.
+            // Do a dry run of the change to fetch its blocks before taking the MFS commit permit, so that waiting for
+            // peers or the bucket doesn't block other changes. A file write needs no dry run, since it has already read
+            // the blocks on its path.
             self.draft(blocks).await?.apply(change).await?;
         }
         let large = change.content().filter(|it| it.kind == EntryKind::Directory || it.total_size > EARLY_PIN_BYTES);
@@ -286,8 +287,8 @@ impl Mfs {
         let mut draft = MfsDraft::new(blocks, before).adding_only(self.only_adds);
         draft.apply(change).await?;
         let StoredMfsDraft { root, blocks, .. } = draft.store().await?;
-        // Record the links of the new blocks now. Pinning would discover that they are missing too, but only after a
-        // wasted step.
+        // Record the new blocks' links in the catalog before pinning. The pin would otherwise waste a step on
+        // discovering that the links aren't recorded.
         try_join_all(blocks.iter().filter_map(DagNodeId::of).map(|dag_node| self.node.record_links(dag_node))).await?;
         Ok(root)
     }

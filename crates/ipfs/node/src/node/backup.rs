@@ -70,8 +70,8 @@ impl Node {
             let asking = Box::pin(self.is_gone_from_pack(name));
             reader.cache.while_moving(deadline, reader.limits.request_timeout, asking).await == Some(true)
         };
-        // If the block's pack is known to be damaged, read only the local copy. The usual read waits for the peers,
-        // which would take too long for all blocks of a pack.
+        // If the block's pack is known to be damaged, read only the local copy. A normal read would also wait for the
+        // peers to supply the block, which would take too long when repeated for every block of the pack.
         let is_suspect = reader.rows.located(&name).is_ok_and(|at| at.is_some_and(|at| at.pack.is_damaged));
         let copy = if is_suspect && is_gone().await {
             reader.copy(name, reader.deadline()).await

@@ -77,8 +77,8 @@ impl Node {
         let mut removed = Vec::new();
         let collected = self.collect_page(after, page).await?;
         sweep.next = collected.next;
-        // If the command reports fewer blocks than were listed, look up which ones remain: some were spared, or a
-        // leader change repeated the command.
+        // If the GC command reports fewer deleted blocks than it listed, look up which ones remain. Either some were
+        // spared, or the command was repeated after a leader change, so its count is too low.
         let is_complete = collected.blocks == unpinned.len() as u64;
         let names = if is_complete { Vec::new() } else { unpinned.iter().map(|(name, _)| *name).collect() };
         let look = move |rows: &CatalogReader<_>| rows.visible_many(&names);
@@ -128,8 +128,9 @@ impl Node {
             }
             let unneeded =
                 self.shared.reader.unneeded(names.into_iter().collect()).await?.ok_or(GcPageError::Pinning)?;
-            // A page always fits in one command. The first page sends a command even if it is empty, so that imports
-            // that are opened later protect only the blocks that they find.
+            // The fallback to an empty list is never used, since a page always fits in one command. The first page
+            // sends a GC command even without blocks: after a GC command, a newly opened import protects only the
+            // blocks that it finds, instead of all blocks.
             let names = Names::new(Vec::from_iter(unneeded)).unwrap_or_default();
             // The `before` index spares any block that was put again after this page was read.
             let command = DagCommand::CollectOlder { names, before: position.index.next() };
@@ -291,8 +292,8 @@ impl Node {
     /// garbage of all owners together is at most `shared_bytes`.
     pub(crate) async fn waste_level(&self, owner: &Owner, shared_bytes: u64) -> Result<UnchargedBytesLevel, ReadError> {
         let (quota, waste) = self.quota_and_waste(owner).await?;
-        // Report `High` early if the cluster has never run GC, which triggers its first GC command. Only after that
-        // command does unpinning reset a block's age.
+        // If the cluster has never run GC, report `High` as soon as the garbage exceeds the quota, so that the caller
+        // sends the first GC command early. Only after that command does unpinning reset a block's age.
         let needs_ages = waste.garbage_bytes > quota && self.shared.reader.rows.collects_since().is_none();
         Ok(match level(quota, waste) {
             UnchargedBytesLevel::Tolerated if needs_ages => UnchargedBytesLevel::High,
@@ -385,7 +386,8 @@ impl Node {
                 record.about(|| [format!("{blocks} blocks"), format!("{bytes} bytes")]);
                 record.end(|| "done".to_owned());
             }
-            // Leave the record unfinished, so that the audit log shows the outcome as unknown.
+            // The GC command may or may not have been committed. Leave the audit record unfinished, so that the audit
+            // log shows the outcome as unknown.
             Err(GcPageError::Write(_)) => {}
             Err(GcPageError::Held | GcPageError::Pinning | GcPageError::Suspect | GcPageError::Read(_)) => {
                 record.discard();
@@ -425,9 +427,9 @@ impl Node {
         }
     }
 
-    /// Reads an owner's quota, and the bytes that it uses outside of it. The quota is `u64::MAX` if the owner has none,
-    /// and also if it is 0 or below the usage: such an owner can add nothing, and a failed attempt must not delete its
-    /// garbage.
+    /// Reads an owner's quota, and the bytes that the owner uses outside of it. Returns `u64::MAX`, meaning no limit on
+    /// garbage, as the quota if the owner has none, and also if the quota is 0 or below the usage: such an owner can
+    /// add nothing, and a failed attempt must not delete its garbage.
     async fn quota_and_waste(&self, owner: &Owner) -> Result<(u64, BytesOutsideQuota), ReadError> {
         let owner = owner.clone();
         let read =
@@ -444,7 +446,8 @@ async fn keep(writer: CommandWriter, lease: Duration, import: ImportId) {
     let mut pause = period;
     loop {
         sleep(pause).await;
-        // Bypass the write queue, because a backlog of puts may outlast the lease.
+        // Renew the import's lease without waiting in the write queue, because the lease could expire behind a backlog
+        // of puts.
         let kept = writer.run_urgently(Command::KeepImport { import }).await;
         pause = match kept.and_then(|written| Ok(KeepImportOutcome::try_from(written.outcome)?)) {
             Ok(KeepImportOutcome::Kept) => period,

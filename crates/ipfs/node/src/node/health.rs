@@ -152,7 +152,8 @@ impl Node {
         let peer = |node| {
             PeerReport::new(node, membership.addresses.get(&node).map(String::as_str), self.connect_failure(node))
         };
-        // The health rules treat a peer that the status doesn't list as removed, so take the members from the status.
+        // List the peers from this report's group status rather than from `membership`: the health rules treat a peer
+        // that is missing from that status as removed.
         let members = report.group().into_iter().flat_map(|group| &group.members).map(|member| member.node);
         let others = members.filter(|node| *node != self.shared.identity.node);
         report.peers = others.chain(self.removal_fence().refused_peers()).take(STATUS_ROWS_MAX).map(peer).collect();

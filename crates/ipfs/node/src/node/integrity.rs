@@ -131,8 +131,8 @@ impl Node {
     #[must_use]
     pub fn has_lost_blocks(&self) -> bool {
         let has_any = self.shared.reader.scrub.borrow().unrepairable().next().is_some();
-        // If this node's store accepts no writes, a failed repair doesn't mean that a block is lost: the other members
-        // may have it.
+        // Report no lost blocks while this node has peers and its store isn't working: repairs then fail even if
+        // another member has the block.
         has_any && (self.store_health() == StoreHealth::Working || !self.shared.copies.has_peers())
     }
 
@@ -228,7 +228,8 @@ impl Node {
     /// Fails with [`PinError::Incomplete`] if a pin of `root` covers lost blocks, as far as the DAG's links are recorded.
     pub(crate) fn check_none_lost(&self, root: PinRoot, mode: PinMode) -> BoxFuture<'_, Result<(), PinError>> {
         Box::pin(async move {
-            // The loop repeats only after a block was repaired and has left the scrub's list of unrepairable blocks.
+            // Search the DAG for lost blocks. The search repeats only if a suspected block was repaired, and so has
+            // left the scrub's list of unrepairable blocks.
             while self.has_lost_blocks() {
                 let mut missing = match mode {
                     PinMode::Direct => {

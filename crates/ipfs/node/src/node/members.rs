@@ -146,8 +146,8 @@ impl Node {
         loop {
             match can_remove(&health.observations, removed, applied) {
                 MemberRemovalDecision::Safe => return Ok(()),
-                // Without a known leader, this member may be cut off and unable to see the other members' copies, so
-                // the client should ask another member.
+                // Don't conclude that the removal would lose a last copy while no leader is known: this member may be
+                // cut off and unable to see the other members' copies. The client should then ask another member.
                 MemberRemovalDecision::LastCopy(_) | MemberRemovalDecision::Undecided
                     if self.current_leader().is_none() =>
                 {

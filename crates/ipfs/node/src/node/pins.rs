@@ -494,7 +494,8 @@ impl LinkWalk<'_> {
             let deadline = reader.deadline();
             reader.come_up_to(consistency, deadline).await?;
             if reader.rows.protects_imports() {
-                // This read protects the blocks from garbage collection until the pin reaches them.
+                // Protect the blocks from garbage collection until the pin reaches them, in the same way as a client's
+                // read does.
                 let names: Vec<_> = dag_nodes.iter().map(|dag_node| dag_node.multihash).collect();
                 let seen = reader.rows_of(&names, deadline).await?;
                 reader.protected(&names, consistency, seen, deadline).await?;

@@ -152,8 +152,8 @@ impl Node {
         if versions > 0 {
             return keeping.await;
         }
-        // Temporarily mark the reference as a served site. Otherwise keeping 0 versions would unpin the current one
-        // too.
+        // Mark the reference as a served site during the change, because a site's current version stays pinned.
+        // Otherwise setting 0 versions would unpin the current one too.
         self.with_site_mark(&name, keeping).await?
     }
 
@@ -239,7 +239,8 @@ impl Node {
             self.hold_all_references().await?;
             while reader.may_need_any(names).await.map_err(|error| self.unread(&error))? {
                 if Instant::now() >= deadline {
-                    // Report `Overloaded`, because clients of every release retry later when they get that reason.
+                    // An incomplete pin may still need these blocks. Report that as `Overloaded`, because clients of
+                    // every release retry later when they get that reason.
                     let reason = NotProposedReason::Overloaded;
                     return Err(WriteError::NotProposed { within, reason, leader: self.current_leader() });
                 }
@@ -312,8 +313,8 @@ impl Node {
             let Some(version) = version else { return Ok(()) };
             let pin = self.gradual_pin(version, Consistency::Local).await.map_err(unread)?.value;
             if pin.is_some_and(|pin| pin.phase == PinPhase::Filling) {
-                // Advance the pin briefly. The keeper does the rest, and adds missing blocks once they arrive. GC and
-                // deletions spare the DAG meanwhile.
+                // The new version's pin is incomplete, so advance it briefly. The keeper does the rest, and adds
+                // missing blocks once they arrive. GC and deletions spare the DAG meanwhile.
                 let _keeper_continues = self.advance_pin(version, FILL_TIME).await;
                 // Catch up, so that GC's check for incomplete pins and the caller's next local read see this pin.
                 let reader = &self.shared.reader;
@@ -421,7 +422,8 @@ impl Node {
             return self.request(request_id, command.by(author)).await;
         };
         let mut mover = CommandAuthor::new(Some(tenant), author.time);
-        // Require no minimum expiry of the pin that the move relies on, since the version itself never expires.
+        // Let the move use the tenant's pin however soon that expires: the move turns it into a version of the
+        // reference, which never expires.
         mover.expires = Some(0);
         let (outcome, position) = if is_kept {
             self.request(request_id, command.by(mover)).await?
@@ -459,8 +461,8 @@ impl Node {
                 self.pin_set().expiring(Some(self.cluster_time().expiry_after(ReferenceRetention::STAGING_TIME)));
             staging.owner.clone_from(&mover.owner);
             let options = PinOptions::default().named(step.version.as_str());
-            // A refusal, such as a full quota, doesn't prevent the rollback: the catalog then adds a version without an
-            // owner.
+            // Fail only on a read or write error. If the tenant's pin is refused, for example over a full quota, the
+            // rollback continues, and the catalog adds a version without an owner.
             if let Err(PinError::Write(_) | PinError::Read(_)) = staging.add(&step.target, &options).await {
                 return Err(self.unwritten());
             }

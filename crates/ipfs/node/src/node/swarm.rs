@@ -144,8 +144,8 @@ impl Node {
                 .ok()?
                 .value;
             for (label, reference) in page.references {
-                // This tuple mirrors `SettingHeadRecord` in `blockraft-swarm`: the key's name, and whether the key is
-                // deleted.
+                // Check that the key hasn't been deleted. The tuple mirrors `SettingHeadRecord` in `blockraft-swarm`:
+                // the key's name, and whether the key is deleted.
                 let is_live = matches!(reference.target.record::<(String, bool)>(), Ok((_, false)));
                 if !is_live || lacking.len() == IpnsKeyReport::LACKING_MAX {
                     continue;

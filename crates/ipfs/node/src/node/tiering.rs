@@ -120,9 +120,9 @@ impl Node {
         })
     }
 
-    /// Fails if members of the old cluster are still running, which it detects by leaving a call in the bucket and
-    /// waiting for a response. A retry of a cancelled request continues the earlier wait, so a client with a short
-    /// timeout succeeds too.
+    /// Fails if members of the old cluster are still running, which it detects by writing a probe object to the bucket
+    /// and waiting for a member to delete it. A retry of a cancelled request continues the earlier wait, so a client
+    /// with a short timeout succeeds too.
     fn refuse_running_members<'a>(&'a self, tier: &'a BucketTier) -> BoxFuture<'a, Result<(), BucketError>> {
         Box::pin(async move {
             if tier.former.is_empty() {
@@ -424,8 +424,8 @@ impl Node {
         let status = self.bucket_status();
         let membership = self.memberships().borrow().membership.clone();
         let needs_it = status.cold_blocks > 0 && (status.local_bytes_max.is_some() || status.traffic.failed_reads > 0);
-        // Wait until this node's own problem is recorded. Otherwise, in a general outage, each member could conclude
-        // that it is the only one affected.
+        // Require this node's own bucket problem to be recorded in the cluster's status. Otherwise, in a general outage
+        // that no member has reported yet, each could conclude that it is the only one affected.
         let has_reported = status.members.iter().any(|it| it.node == self.shared.identity.node && it.trouble.is_some());
         let voters = status.members.iter().filter(|member| membership.is_voter(member.node));
         let healthy = voters.clone().filter(|member| member.trouble.is_none()).count();
@@ -557,8 +557,8 @@ fn describe_packs(status: &mut BucketStatus, tier: &BucketTier) {
 
 const REPORTS_PAUSE: Duration = Duration::from_millis(20);
 
-/// How many beats a bucket adoption waits for members of the old cluster to respond to its call. Running members check
-/// the bucket for a call every 300 beats.
+/// How many beats (100 ms each by default) a bucket adoption waits for members of the old cluster to show that they are
+/// running, by deleting its probe object. Running members look for that object every 300 beats.
 const CALL_BEATS: u32 = 450;
 const CALL_CHECK_BEATS: u32 = 10;
 

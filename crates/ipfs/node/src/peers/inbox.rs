@@ -109,7 +109,7 @@ impl PeerInbox {
     fn decode_bodies(&self, message: &Message, bodies: &[Bytes]) {
         let Message::AppendEntries(append) = message else { return };
         if append.term < self.driver.roles().borrow().term {
-            // Don't decode a message from an older term: the Raft core will reject it.
+            // The message is from an older term, so the Raft core will reject it. Don't decode its commands.
             return;
         }
         for (head, body) in append.heads.iter().zip(bodies).filter(|(head, _)| head.kind == EntryKind::Command) {

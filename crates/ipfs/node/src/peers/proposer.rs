@@ -88,8 +88,8 @@ impl BatchProposer {
             return refusal;
         }
         match BatchOutcome::of_proposal(self.requests.driver().propose_in(term, body).await) {
-            // Don't acknowledge the write if the shutdown gate has closed meanwhile: its entry may have been committed
-            // after the one that closed the gate.
+            // Don't acknowledge the write if the cluster has meanwhile begun to refuse writes for a shutdown: its entry
+            // may have been committed after that point, and be missing from the final restore point.
             BatchOutcome::Committed { .. } if has_writes && self.refusal_before_stop().is_some() => {
                 BatchOutcome::Unknown { reason: "the cluster began to stop during the write" }
             }

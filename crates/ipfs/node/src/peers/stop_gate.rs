@@ -26,8 +26,8 @@ impl QuorumShutdownGate {
     }
 }
 
-/// Whether the command is allowed while the shutdown gate is closed. Tiering commands are, because they reopen the
-/// gate, and so is the cluster version raise, which they wait for.
+/// Whether the command is allowed while the `QuorumShutdownGate` refuses writes. Tiering commands are allowed, because
+/// they end that refusal. So is raising the cluster version, because tiering commands wait for it.
 pub(crate) const fn passes(request: &Request) -> bool {
     matches!(
         request.command,
@@ -50,6 +50,7 @@ pub(crate) fn ends_quorum(history: &RestorePointHistory, driver: &NodeDriver) ->
     ends(&in_force.membership.voters) || ends(&in_force.membership.outgoing)
 }
 
-/// The maximum time that the shutdown gate stays closed, which is longer than a shutdown takes. Without this limit, a
-/// restarted voter that fails to withdraw its stop notice, for example on a full disk, could block writes indefinitely.
+/// The maximum time for which the `QuorumShutdownGate` refuses writes; longer than a shutdown takes. Without this
+/// limit, a restarted voter that fails to withdraw its stop notice, for example on a full disk, could block writes
+/// indefinitely.
 const CLOSED_MAX: Duration = Duration::from_secs(30);

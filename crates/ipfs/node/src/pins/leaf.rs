@@ -22,7 +22,8 @@ impl PinSet {
     /// See [`WriteError`]. If another caller puts the same block meanwhile, the pin may be set despite an error.
     pub async fn try_put_leaf(&self, block: Block, root: &Cid, options: &PinOptions) -> Result<bool, WriteError> {
         let request = PinRoot::of(root).and_then(|root| new_pin(root, options).ok());
-        // An owner has to be charged before the put, so the fast path doesn't apply.
+        // The fast path applies only to a block without links, and only without an owner, whose quota would have to be
+        // charged before the put.
         let Some(request) = request.filter(|_| self.owner.is_none() && is_leaf(&block, root)) else {
             return Ok(false);
         };

@@ -62,8 +62,8 @@ impl PinSet {
             && self.node.tenant_version(name, root).await?.is_some();
         let adds_unnamed = !manages_pins && !is_rollback;
         let mut pins = Vec::from_iter(adds_unnamed.then(|| (self.clone(), PinOptions::default())));
-        // Pin the new version explicitly unless nobody has to be charged for it: the catalog would add the version by
-        // itself, but wouldn't charge an owner.
+        // Create the pin for the reference's new version here, unless the root already gets an unnamed pin and this set
+        // has no owner. The catalog would add the version by itself, but wouldn't charge an owner's quota for it.
         let Some(version) = name.version_pin().filter(|_| !adds_unnamed || self.owner().is_some()) else {
             return self.pin_and_move(name, root, &pins, &expects).await;
         };

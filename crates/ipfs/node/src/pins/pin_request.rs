@@ -101,7 +101,8 @@ impl PinRequest {
 
     pub(crate) fn notes(&self, replaces: Option<PinId>) -> Result<Notes, PinRequestError> {
         let replaces = replaces.map(|id| format!(" {id}")).unwrap_or_default();
-        // Don't record an identity CID in the note: it may be too long, and there is no CID version to remember.
+        // The note stores the CID to remember its version. Leave out an identity CID, which may be too long, and has
+        // only one version.
         let cid = if PinRoot::for_cid(&self.cid).is_placeholder() { String::new() } else { self.cid.to_string() };
         let mut notes = self.meta.clone();
         notes.insert(label(PIN_REQUEST_NOTE)?, label(&format!("{} {cid}{replaces}", self.milliseconds))?);

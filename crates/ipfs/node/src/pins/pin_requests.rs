@@ -171,8 +171,8 @@ impl PinSet {
             PinPhase::Filling => return Ok(if pin.vertices == 0 { PinState::Queued } else { PinState::Pinning }),
         }
         let missing = self.node.missing_for_pin(id, None, LACKING_MAX, Consistency::Local).await?.value.items;
-        // The pin can still progress if some blocks that it waited for have arrived, and so are no longer listed as
-        // missing, or if a present block has links that haven't been read yet.
+        // Report the pin as still progressing if some blocks that it waited for have arrived, and so are no longer
+        // listed as missing, or if a present block has links that haven't been read yet.
         let has_news = (missing.len() as u64) < pin.frontier.lacking.min(LACKING_MAX as u64);
         if missing.is_empty() || has_news || missing.iter().any(|missing| missing.lack == MissingDagNodePart::Links) {
             return Ok(PinState::Pinning);

@@ -102,7 +102,8 @@ impl PinSet {
         missing.retain(|missing| {
             missing.lack == MissingDagNodePart::Block && !PinRoot::any(missing.dag_node).is_placeholder()
         });
-        // An empty list means that the missing blocks have arrived in the meantime, so pinning can continue.
+        // If no block is left for the caller to supply, the missing ones have arrived in the meantime, so pinning can
+        // continue.
         if missing.is_empty() {
             Ok(Pinning::GoesOn { position })
         } else {

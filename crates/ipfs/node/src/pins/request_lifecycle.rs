@@ -91,8 +91,8 @@ impl PinSet {
             let mut known = self.of(&pin_request.cid).await?;
             known.retain(|pin| self.owns(pin));
             let name = stored_name(pin_request, &known)?;
-            // Check for conflicting metadata before submitting the request: once it reaches the catalog, it cancels
-            // pending replacements of its pin.
+            // Check for conflicting metadata before submitting the request, because submitting has a side effect: the
+            // catalog cancels pending replacements of the requested pin.
             let mut alike =
                 known.iter().filter(|pin| pin.name == name && pin.root.matches(&PinRoot::for_cid(&pin_request.cid)));
             if !alike.clone().any(|pin| pin_request.repeats(pin))
@@ -151,7 +151,7 @@ fn stored_name(pin_request: &PinRequest, known: &[PinInfo]) -> Result<Label, Pin
 }
 
 /// How long a pin request tries to complete from the cluster's own blocks before it starts a fetch. Kept short, because
-/// Kubo dials the delegates only after it has the response.
+/// a Kubo client connects to this cluster's peers (the *delegates* in the response) only after it has the response.
 const LOCAL_SEARCH_TIMEOUT: Duration = Duration::from_millis(250);
 
 const WORK_SLICE: Duration = Duration::from_secs(1);

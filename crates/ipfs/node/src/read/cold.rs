@@ -75,8 +75,8 @@ impl BlockReader {
     }
 
     async fn without_copy(&self, name: Multihash, deadline: Instant) -> Result<Option<Block>, ReadError> {
-        // A waiting read holds capacity that reads of local blocks need, so use a short timeout while the bucket is
-        // unresponsive.
+        // Use a short timeout while the bucket is unresponsive, because a read that waits for it holds capacity that
+        // reads of local blocks need. `read_bytes` shows whether the bucket has delivered anything lately.
         let read_bytes = self.bucket.traffic.lock().read_bytes;
         let is_silent = self.cache.is_silent(read_bytes);
         let begun = Instant::now();

@@ -36,8 +36,8 @@ impl DiskStallDetector {
             let has_work = status.persists_inflight > 0 || applied < status.commit_index();
             let is_stalled = exchange.borrow().store == StoreStatus::Stalled || (has_work && applied == before);
             stalled_checks = if is_stalled { stalled_checks.saturating_add(1) } else { 0 };
-            // Refuse reads only if another member is the leader; otherwise no member is known to be in better shape. A
-            // stalled leader transfers leadership if it can.
+            // This node's disk is stalled, but refuse reads only if another member is the leader; otherwise no member
+            // is known to be in better shape. A stalled leader transfers leadership if it can.
             let has_other_leader = status.role().leader.is_some_and(|leader| leader != status.node());
             let refuses = stalled_checks >= STALLED_CHECKS_MIN && has_other_leader;
             match (self.refuses_reads.swap(refuses, Ordering::Relaxed), refuses) {

@@ -95,7 +95,8 @@ impl BlockCopyChecker {
         if verdict != BlockCopyHealth::Bad || !self.has_peers() {
             return Ok(verdict);
         }
-        // A repair writes only to the block store, so a block that is deleted from here on stays deleted.
+        // Don't repair a block that has been deleted. A delete after this check is harmless: a repair writes only to
+        // the block store, so it can't bring the block back into the catalog.
         let Some(row) = self.reader.look(name)?.value else { return Ok(BlockCopyHealth::Deleted) };
         match self.reader.repair(name, row.length, Instant::now() + REPAIR_TIMEOUT).await {
             Err(ReadError::Stopping) => Err(ReadError::Stopping),

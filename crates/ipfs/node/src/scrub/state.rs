@@ -167,8 +167,8 @@ impl ScrubState {
         let (kept, Some(unlisted)) = (&self.kept, &self.unlisted) else { return true };
         let is_known = |name: &Multihash| kept.unrepairable.contains(name) || unlisted.contains(name);
         let are_known = |names: &Vec<Multihash>| names.iter().all(is_known);
-        // If the list overflowed before a restart, the blocks that didn't fit are unknown: the search finds missing
-        // copies again, but only a full pass finds damaged ones.
+        // If the list of unrepairable blocks overflowed before a restart, the blocks that didn't fit are unknown: the
+        // search for missing blocks finds absent copies again, but only a full scrub pass finds damaged ones.
         (kept.has_overflowed && unlisted.is_empty())
             || !self.has_searched()
             || !kept.queued.is_empty()
@@ -231,9 +231,9 @@ impl ScrubState {
         let is_urgent = |pass: &ScrubPass| pass.kind != ScrubPassKind::Periodic;
         // If the last pass began in the future, the clock was wrong, so treat a new pass as due.
         let age = kept.last.and_then(|(begun, _)| now.checked_sub(begun)).unwrap_or(u64::MAX);
-        // Once the overflowed unrepairable list has space again, repairs may be working, so search again for the blocks
-        // that didn't fit. During an urgent pass, wait until the list is empty, but not for the end of the pass, which
-        // may take days.
+        // If the list of unrepairable blocks overflowed and has space again, repairs may be working, so search again
+        // for the blocks that didn't fit. During a scrub pass that isn't merely periodic, wait until the list is empty,
+        // but not for the end of the pass, which may take days.
         let listed_max = if kept.pass.as_ref().is_some_and(is_urgent) { 0 } else { LISTED_MAX - 1 };
         if kept.has_overflowed && kept.unrepairable.len() <= listed_max {
             kept.has_overflowed = false;

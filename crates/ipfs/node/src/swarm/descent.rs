@@ -51,8 +51,8 @@ impl RunningFetch<'_> {
         let mut next_look = Instant::now() + MISSING_POLL_PERIOD;
         let mut has_news = false;
         loop {
-            // Blocks that no peer has don't count towards the limit on blocks in flight, so they don't hold up the
-            // others.
+            // Request blocks up to the limit on blocks in flight. The `lacking` blocks, which no peer has, don't count
+            // towards it, so they don't hold up the others.
             while under_way.len() < (WINDOW_BYTES / length.max(1)).clamp(1, WINDOW_MAX) + lacking
                 && let Some(dag_node) = frontier.pop()
             {
@@ -161,7 +161,8 @@ impl RunningFetch<'_> {
     }
 
     async fn put(&self, mut unpaid: Vec<Block>) -> Result<(), FetchOutcome> {
-        // Blocks to retry without charging the quota again: a put with an unknown outcome stays charged.
+        // `paid` holds the blocks to retry without charging the quota again, because a put with an unknown outcome
+        // stays charged.
         let mut paid = Vec::new();
         while !(unpaid.is_empty() && paid.is_empty()) {
             let is_paid = unpaid.is_empty();

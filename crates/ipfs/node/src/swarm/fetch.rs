@@ -1,7 +1,8 @@
 //! The fetch of one pin: the state that its DAG traversal and its watchdog share.
 //!
-//! The pin is the replicated work list: each step reports the missing blocks. GC spares the blocks below a pin that is
-//! making progress, so a fetch needs no import. A block that is collected before its parent is stored is fetched again.
+//! The pin itself serves as the replicated work list: each command that advances it reports the blocks that are still
+//! missing. GC spares the blocks below a pin that is making progress, so a fetch needs no import. A block that is
+//! collected before its parent is stored is fetched again.
 
 use core::error::Error;
 use core::time::Duration;
@@ -91,8 +92,8 @@ impl<'a> RunningFetch<'a> {
         });
         let job = Mutex::new(job.clone());
         let fetch = Self { node, config, pin, root: found.cid, job, extent: found.extent, source, account, progress };
-        // Check the root against the denylist here. The traversal checks only absent blocks, but each provider search
-        // would ask the DHT for the root, even if it is present.
+        // Fail if the root is on a denylist. The traversal checks only absent blocks, so it would miss a root that is
+        // present, and each provider search would then ask the DHT for that denied root.
         if !found.is_complete {
             fetch.check_allowed(&fetch.root)?;
         }

@@ -49,8 +49,8 @@ async fn sweep_notes(node: &Node, after: &mut Option<Label>) {
     let Ok(page) = node.references(NOTES.to_owned(), after.take(), PAGE, Consistency::Local).await else { return };
     *after = page.value.next;
     for pin in page.value.references.iter().filter_map(|(name, _)| pin_of(name, NOTES)).collect::<BTreeSet<_>>() {
-        // A local read is safe even on a lagging replica: a pin is created before its notes, and never becomes
-        // incomplete again.
+        // Check whether the pin is complete or removed, which makes its notes obsolete. A local read is safe even on a
+        // lagging replica: a pin is created before its notes, and never becomes incomplete again.
         let found = node.pin_set().get(pin, Consistency::Local).await;
         if found.is_ok_and(|found| found.is_none_or(|found| found.is_complete))
             && let Ok(notes) = FetchNotes::read(node, pin, Consistency::Local).await

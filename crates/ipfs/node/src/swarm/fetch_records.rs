@@ -31,8 +31,8 @@ pub(super) struct UnfinishedFetch {
     /// The name of the token whose quota is charged for the fetched blocks, and an empty usage record that
     /// distinguishes the token from a later one with the same name.
     pub(super) payer: Option<(String, TokenUsage)>,
-    /// How many times the fetch was requested again. Each repeated request changes the record, so that a fetch that is
-    /// about to fail can't delete the renewed job.
+    /// How many times the fetch was requested again. Each repeated request changes this record, so a failing earlier
+    /// attempt, which deletes the record only if it is unchanged, can't delete the renewed job.
     pub(super) repeats: u32,
 }
 

@@ -120,7 +120,7 @@ impl FetchState {
 }
 
 impl PinSet {
-    /// Opens or finds a pin that waits for its blocks, and has this node [fetch](Self::fetch) them.
+    /// Creates or finds an incomplete pin, and makes this node [fetch](Self::fetch) its missing blocks.
     ///
     /// Call [`add`](Self::add) first: that call checks the metadata of an existing pin, and needs no fetch for present blocks.
     ///
@@ -246,7 +246,8 @@ async fn take_job(node: &Node, pin: PinId, payer: Option<(String, TokenUsage)>) 
             changed => return changed.map_err(unwritten),
         }
     }
-    // Every attempt lost to a concurrent request, which has renewed the job, so the fetch runs anyway.
+    // Every attempt to update the fetch job lost a race with a concurrent request. That request has renewed the job, so
+    // the fetch runs anyway: report success.
     Ok(())
 }
 

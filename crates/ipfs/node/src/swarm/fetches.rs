@@ -34,7 +34,8 @@ pub(crate) async fn run_own(node: &Node, config: &SwarmConfig) {
         tokio::select! {
             biased;
             Some(ended) = tasks.next() => {
-                // Free the finished fetch's slot. If the task panicked, its pin keeps the slot, and so isn't retried.
+                // Remove the finished fetch's pin from `running`. If the task panicked, its pin stays there, so that
+                // the fetch isn't retried.
                 running.retain(|pin| ended.as_ref().ok() != Some(pin));
                 attachment.ended.notify_waiters();
             }

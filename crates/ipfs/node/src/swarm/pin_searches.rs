@@ -15,8 +15,9 @@ use crate::read::reader::BlockReader;
 pub(crate) struct PinSearches {
     pub(crate) marked: Arc<PublicBlocks>,
     pub(crate) pinned: Arc<PublicBlocks>,
-    /// The permits and the catalog read limit for short searches, and then for long ones. Together they leave one of
-    /// the reader's scan permits free for clients.
+    /// The concurrency permits and the maximum number of catalog reads per search: first for short searches, then for
+    /// long ones. The permits add up to one less than the block reader's limit on concurrent scans, which leaves one
+    /// scan for clients.
     lanes: [(Arc<Semaphore>, usize); 2],
 }
 

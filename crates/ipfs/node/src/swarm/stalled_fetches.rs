@@ -28,7 +28,8 @@ impl StalledFetchDetector {
     /// counter have been unchanged for the whole timeout.
     pub(super) async fn look(&mut self, node: &Node) -> Vec<(PinId, UnfinishedFetch)> {
         if node.current_leader().is_none() {
-            // Restart the timeout: without a leader, no member can write its heartbeat.
+            // Restart the timeout for detecting stalled fetches: without a leader, no member can write its heartbeat,
+            // so all of them would look inactive.
             self.applied.clear();
             return Vec::new();
         }

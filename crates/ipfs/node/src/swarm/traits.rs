@@ -74,7 +74,8 @@ pub trait Swarm: Debug + Send + Sync + 'static {
     /// Starts publishing a reference under an IPNS key, and waits until the first record is in the DHT. Every member
     /// that has the key republishes when the reference changes.
     ///
-    /// After [`SwarmErrorKind::Unreachable`] the reference is published, and the record follows later.
+    /// If the call fails with [`SwarmErrorKind::Unreachable`], publishing has still been set up, and the record reaches
+    /// the DHT later.
     async fn publish(&self, key: &str, reference: &str, publishing: Publishing) -> Result<SwarmKey, SwarmError>;
 
     /// Stops publishing IPNS records under `key`. The last record stays in the DHT until it expires.

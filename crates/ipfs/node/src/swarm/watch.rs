@@ -22,8 +22,8 @@ impl RunningFetch<'_> {
             sleep(WATCH_PERIOD).await;
             match self.follow_job().and_then(|()| self.move_pin(&mut held)).await {
                 Ok(()) => {}
-                // Let the traversal end the fetch: it first adds its last blocks to the counters, and then finds the
-                // pin complete.
+                // The pin is complete, but leave it to the DAG traversal to end the fetch, so that its last blocks are
+                // still added to the counters.
                 Err(FetchOutcome::Complete) => continue,
                 Err(end) => return end,
             }

@@ -64,7 +64,8 @@ impl BucketFence {
     pub(crate) async fn is_replaced(&self) -> bool {
         self.await_first_check().await;
         if let Some(rows) = self.rows.upgrade() {
-            // Ignore a read error: the previous result then stays in force.
+            // Reload from the catalog whether another cluster has taken over the bucket. After a read error, the
+            // previous result stays in force.
             drop(self.gauge.read_replacement(&rows));
         }
         self.knows_replaced()

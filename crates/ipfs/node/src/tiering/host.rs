@@ -110,7 +110,8 @@ pub(crate) async fn commit(
     reader: &BlockReader,
     command: TieringCommand,
 ) -> Result<Option<CommandPosition>, TieringError> {
-    // Skip the admission limit: these commands free space for the puts that may be waiting.
+    // Run the tiering command without a write permit: puts that are waiting for space may hold the permits, and these
+    // commands free that space.
     let done = writer.run_without_permit(None, DagCommand::Cold(command).into()).await.map_err(of_cluster)?;
     reader.apply_through(done.settled.position.index, reader.deadline()).await.map_err(of_cluster)?;
     Ok(if let Some(DagOutcome::ColdDone { stamp }) = done.dag { Some(stamp) } else { None })
@@ -221,8 +222,8 @@ impl TieringMember for NodeTieringHost {
     }
 
     async fn is_lost(&self, name: Multihash, length: u32) -> bool {
-        // Queue the block for the scrub, which waits longer for the peers. Even if the scrub has given up, ask the
-        // peers again below: one of them may have been down at the time.
+        // Queue the block for the scrub, whose repair waits longer for the peers than this task does. Even if the scrub
+        // has given up on the block, the peers are asked again below: one of them may have been down at the time.
         self.reader.scrub.send_modify(|scrub| scrub.record_if_capacity(name));
         let is_listed = self.reader.scrub.borrow().kept.unrepairable.contains(&name);
         let has_overflowed = self.reader.scrub.borrow().kept.has_overflowed;

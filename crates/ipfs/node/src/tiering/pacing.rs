@@ -19,8 +19,8 @@ impl BlockReader {
             && tier().zip(leader).is_some_and(|(tier, leader)| is_draining(&policy, &tier, leader))
     }
 
-    /// Delays a put while uploads to the bucket make progress, and then a little longer for the eviction. Never fails:
-    /// the block store decides whether the put fits.
+    /// Delays a put while uploads to the bucket make progress, and then a little longer, so that the uploaded blocks
+    /// can be evicted from the local disk. Never fails: the block store decides whether the put fits.
     pub(crate) async fn wait_for_space(&self) {
         let gauge = &self.bucket.gauge;
         let begun = Instant::now();
@@ -31,8 +31,8 @@ impl BlockReader {
             if self.paces_puts() {
                 paced_at = Instant::now();
             } else {
-                // Keep waiting for a few beats after the uploads finish: the tiering state reflects the last pack
-                // slightly later than the catalog does.
+                // Keep waiting for a few polling intervals (`beat`) after the uploads finish: the in-memory tiering
+                // state learns of the last pack slightly later than the catalog does.
                 let is_fresh =
                     begun < paced_at && paced_at.elapsed() < 5 * policy.beat && gauge.is_nearly_full(&policy);
                 let expects_space = is_fresh || gauge.should_delay_put(&policy, self.clock.now());

@@ -38,8 +38,9 @@ pub(crate) async fn record_stop(writer: &CommandWriter, reader: &BlockReader, ti
 /// in the local catalog only later.
 pub(crate) async fn record_return(writer: CommandWriter, reader: BlockReader, proposer: Arc<BatchProposer>) {
     loop {
-        // Called only to refresh the shutdown gate. Proposals normally do that, but a follower proposes nothing, so its
-        // gate would keep the time of an earlier stop.
+        // Called only for its side effect: it updates the time since which `QuorumShutdownGate` has been refusing
+        // writes. Proposals normally do that, but a follower proposes nothing, so it would keep the time of an earlier
+        // shutdown.
         drop(proposer.refusal_before_stop());
         let history = history(&reader.rows);
         if history.is_some_and(|it| it.is_stopping(reader.driver.node())) && !writer.is_admission_closed() {

@@ -1,5 +1,5 @@
-//! Batches writes into [rounds](WriteRoundSchedule). On high-latency links no write waits, because network latency dominates
-//! a round's duration.
+//! Groups concurrent writes into batches called [rounds](WriteRoundSchedule), which share messages and disk syncs. On
+//! high-latency links no write waits for a round, because network latency dominates a round's duration.
 
 use core::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;

@@ -19,8 +19,8 @@ use crate::write::session_register::PendingSessionWrites;
 /// outcome of its execution is known. Use a session from any task. Clones share the session, and may write
 /// concurrently.
 ///
-/// A cluster keeps a limited number of sessions, and expires the least recently used one. Open one session for a
-/// program, not for every write, and another after [`WriteError::SessionExpired`].
+/// A cluster keeps a limited number of sessions, and expires the least recently used one. Open one session per
+/// application, not per write, and another after [`WriteError::SessionExpired`].
 ///
 /// # Examples
 /// ```

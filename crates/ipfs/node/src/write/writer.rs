@@ -190,8 +190,8 @@ impl CommandWriter {
                 put?;
                 Ok(next.await)
             }
-            // Send the command along with the put only if the block is new. If the block is already in the catalog, the
-            // command would succeed even though the put failed.
+            // Send the command as soon as the put is queued, but only if the block is new. For a block that is already
+            // in the catalog, wait for the put's result, because the command would succeed even if the put failed.
             () = queued.notified(), if !reader.sees(block.multihash()) => Ok(tokio::try_join!(put, next.map(Ok))?.1),
         }
     }
@@ -305,7 +305,8 @@ impl CommandWriter {
         put: Option<PutRequest<'a>>,
     ) -> BoxFuture<'a, Result<CompletedWrite, WriteError>> {
         Box::pin(async move {
-            // These guards are held until the write has finished.
+            // The write permit, the round guard and the payload retention guard, which the steps below acquire. They
+            // are declared here so that they are held until the write has finished.
             let mut _permit = None;
             let mut _round = None;
             let mut _hold = None;
@@ -395,16 +396,19 @@ impl CommandWriter {
             Box::pin(self.closing.run_until_cancelled(reader.wait_for_space())).await;
         }
         let _permit = self.puts.acquire_many(puts).await.map_err(|_| WriteError::Stopping)?;
-        // Cap the charge, so that a block larger than the whole byte budget can still be admitted.
+        // Limit the bytes reserved for these puts to the whole budget, `put_bytes_max`, so that a larger block can
+        // still be admitted.
         let charge = bytes.clamp(1, self.limits.put_bytes_max);
         let _bytes = Some(self.put_bytes.acquire_many(charge).await.map_err(|_| WriteError::Stopping)?);
         Ok(WritePermit { _permit, _bytes })
     }
 
-    /// Makes the data plane start replicating blocks. Returns a put for each block, in order.
+    /// Makes the data plane start replicating blocks. Returns a guard that retains the payloads, and a handle for each
+    /// block's put, in order.
     ///
-    /// Only the last caller of a round wakes the consensus loop, so that the round shares its transfers and its sync. If
-    /// a caller was cancelled, the loop's next event or tick takes the puts of the others.
+    /// Only the last caller of a round (a batch of concurrent writes) wakes the consensus loop, so that the round
+    /// shares its transfers and its sync. If a caller was cancelled, the loop's next event or tick takes the puts of
+    /// the others.
     fn open_puts(
         &self,
         blocks: Vec<Block>,
@@ -545,8 +549,9 @@ impl Drop for PayloadRetentionGuard<'_> {
     }
 }
 
-/// Serves a writer's queue: all waiting commands go into one entry, and the next ones gather while the entry is under
-/// way. Once `closing` is cancelled, refuses the waiting commands and ends.
+/// Proposes the commands from a writer's queue in batches: all waiting commands go into one log entry, and the next
+/// ones accumulate while that entry is in flight. Once `closing` is cancelled, refuses the waiting commands and
+/// returns.
 pub(crate) async fn batch_commands(
     mut queue: mpsc::Receiver<QueuedWrite>,
     proposer: Arc<BatchProposer>,
@@ -560,7 +565,8 @@ pub(crate) async fn batch_commands(
         () = closing.cancelled() => {}
         () = propose_batches(&mut queue, &mut gathered, proposer, limits, WriteRoundPacer::new(peer_round_trip)) => {}
     }
-    // Respond to the queued commands. Otherwise their outcome would be unknown, although no entry contains them.
+    // Explicitly refuse the commands that are still queued. If they were just dropped, their callers would see an
+    // unknown outcome, although no log entry contains them.
     queue.close();
     while let Some(submission) = queue.recv().await {
         gathered.push(submission);

@@ -7,7 +7,8 @@ use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|bytes: &[u8]| {
     let Ok(messages) = raft::decode(Bytes::copy_from_slice(bytes)) else { return };
-    // A frame with overlong number encodings may decode to messages that the encoder can't fit in one frame.
+    // Skip the round-trip check if encoding fails: a frame with overlong number encodings may decode to messages that
+    // the encoder can't fit in one frame.
     let Ok(frame) = raft::encode(&messages) else { return };
     assert_eq!(raft::decode(frame), Ok(messages));
 });

@@ -23,9 +23,9 @@ pub enum BucketOperation {
     Purge,
     /// Allow this cluster to delete the bucket's objects that date from before a forced recovery or a takeover.
     Adopt,
-    /// Pause the uploads, and use the copy of the cluster's prefix at this address once every member has found it
-    /// complete. After a failure, the uploads stay paused until the request succeeds, or until [`Attach`](Self::Attach)
-    /// cancels it.
+    /// Switch to a copy of the cluster's S3 prefix at this address: pause the uploads, and use the copy once every
+    /// member has found it complete. After a failure, the uploads stay paused until the request succeeds, or until
+    /// [`Attach`](Self::Attach) cancels it.
     Move(String),
     /// As [`Move`](Self::Move), after the loss of the bucket: the destination may be empty, or may lack the objects
     /// that can't be read from the old bucket. Missing packs are marked as damaged. Also cancels a detachment.

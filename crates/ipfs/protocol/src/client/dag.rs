@@ -303,8 +303,8 @@ pub enum DagResult {
         /// The pins that protect the block; at most [`COVER_MAX`].
         #[serde(deserialize_with = "bounded::vec::<_, _, COVER_MAX>")]
         pins: Vec<CoveringPin>,
-        /// The number of additional pins that protect the block, but whose roots could only be identified by walking
-        /// their DAGs. Counted only if all pins fit on one page.
+        /// The number of pins that protect the block but aren't listed in `pins`, because their roots could only be
+        /// identified by walking their DAGs. Counted only if all pins fit on one page.
         untraced: u64,
         /// The cursor to pass as `after` for the next page; `None` on the last page.
         next: Option<PinId>,

@@ -13,8 +13,8 @@ use crate::health::quorum::{follows, is_member, reaches};
 /// All problems except a missing quorum, in no particular order.
 pub(crate) fn problems(seen: &ClusterObservations, view: &GroupStatus) -> Vec<HealthProblem> {
     if seen.newest().and_then(replaced_by).is_some() {
-        // Report only the replacement: the observer sees just the abandoned cluster, whose view of the other nodes is
-        // wrong.
+        // The observed cluster has been replaced by one with a different history. Report only that, because the
+        // abandoned cluster's view of the other nodes is wrong.
         return vec![HealthProblem::of_cluster(ProblemKind::Replaced)];
     }
     let mut found: Vec<HealthProblem> =
@@ -24,8 +24,8 @@ pub(crate) fn problems(seen: &ClusterObservations, view: &GroupStatus) -> Vec<He
     let others = seen.all_reports().filter(|report| !is_member(view, report.status.node));
     let removed = others.filter(|report| view.role == Role::Leader || report.superseded_by.is_some());
     let mut removed: BTreeMap<_, _> = removed.map(|report| (report.status.node, report.superseded_by)).collect();
-    // A member acting as the observer doesn't query removed nodes, so also look for them in the members' peer lists,
-    // which include the nodes whose connections were refused.
+    // Also look for removed nodes in the members' peer lists, which include the nodes whose connections were refused.
+    // This is needed when a member collects the reports, because it doesn't query removed nodes.
     for report in members(seen, view) {
         let is_refused = |node| !is_member(view, node) && report.group().is_some_and(|own| !is_member(own, node));
         for peer in report.peers.iter().filter(|peer| is_refused(peer.node)) {

@@ -133,8 +133,8 @@ impl RecommendedAction {
             return Some(Self::LiftFences { nodes: fenced.map(|report| report.status.node).collect(), by });
         }
         if problems.iter().any(|problem| matches!(problem.kind, ProblemKind::Removed(Some(_)))) {
-            // Fall back to the ordinary actions: if another member was force-recovered later, that recovery decides
-            // which members remain.
+            // Some node has been told of its removal by a member whose recovery wasn't undone. Fall back to the
+            // ordinary actions: if that member was force-recovered later, its recovery decides which members remain.
             return None;
         }
         if has_quorum || seen.is_up(node) {
@@ -166,8 +166,8 @@ impl RecommendedAction {
                 Self::StopRemoved { nodes, by: *by }
             }
             ProblemKind::Replaced => Self::UseSuccessor,
-            // If the cluster still reaches the node, it may have moved: from a new address it connects to the other
-            // members, but clients can't find it.
+            // A node that looks down, but is still connected to the cluster, may have changed its address: it can dial
+            // the other members from there, but clients can't find it.
             ProblemKind::Down(_) => Self::Start { node: node?, may_have_moved: reaches(view?, node?) },
             ProblemKind::NotAdmitted(address) => Self::Admit { node: node?, address: address.clone() },
             ProblemKind::DiskFailed | ProblemKind::DiskStalled => Self::CheckDisk(node?),
@@ -361,8 +361,8 @@ fn nodes_with(problems: &[HealthProblem], has: fn(&ProblemKind) -> bool) -> Vec<
     problems.iter().filter(|problem| has(&problem.kind)).filter_map(|problem| problem.node).collect()
 }
 
-/// The advice for a changed address. It covers both kinds of cluster, because reports don't say whether a cluster was
-/// created from a secret or by `init`.
+/// The advice for a member whose address has changed. It covers both clusters created from a secret and clusters
+/// created by `init`, because reports don't say which kind a cluster is.
 const MOVE: &str = "restart the members with the new member list; in a cluster created by `init`, run \
                     `blockraft members move --data DIR --address HOST:PORT`";
 

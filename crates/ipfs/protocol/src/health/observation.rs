@@ -111,10 +111,11 @@ impl ClusterObservations {
         self.newest()?.bucket.as_ref()
     }
 
-    /// Whether only a linearizable read can tell if there is a quorum.
+    /// Whether only a linearizable read can tell if there is a quorum: a leader is reported, but fewer than a majority
+    /// of the voters responded.
     ///
-    /// Members that didn't respond may be down, or just unreachable for the observer, and the other members take
-    /// seconds to notice a failure.
+    /// The silent members may be down, or just unreachable for the observer. The other members' reports don't settle
+    /// this, because they take seconds to notice a failure.
     #[must_use]
     pub fn needs_read(&self) -> bool {
         self.view().is_some_and(|view| view.leader.is_some() && !is_quorum(view, |node| self.is_up(node)))

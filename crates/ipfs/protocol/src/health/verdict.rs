@@ -71,7 +71,8 @@ impl HealthVerdict {
         let leader = view.and_then(|view| leader_with_quorum(seen, view));
         let mut problems = view.map(|view| problems(seen, view)).unwrap_or_default();
         if leader.is_none() {
-            // Without a leader, it isn't a member's fault that it follows none, so report the missing quorum instead.
+            // Without a leader, drop the problems of members that follow no leader: the missing quorum is their cause,
+            // and is reported instead.
             problems.retain(|problem| !matches!(problem.kind, ProblemKind::NotFollowing(_)));
             problems.extend(missing_quorum(seen, view).map(HealthProblem::of_cluster));
         }

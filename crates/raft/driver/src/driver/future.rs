@@ -94,7 +94,8 @@ pub struct DriverFutureOptions {
 pub enum ApplyMode {
     /// In the driver loop, so the state machine must never block.
     InLoop,
-    /// On the thread `apply`, where it may block. The loop applies only entries that are [quick](StateMachine::is_quick).
+    /// The state machine runs on the thread `apply`, where it may block. The loop applies only entries that are
+    /// [quick](StateMachine::is_quick).
     ///
     /// The future resolves after the last iteration of the loop. [`DriverHandle::stopped`] also waits for the state
     /// machine.
@@ -143,8 +144,9 @@ impl<O: Send + 'static, G: AppendGate> DriverLoopFuture<O, G> {
                     return ControlFlow::Continue(());
                 }
             }
-            // Yield to the other tasks when busy, so that their proposals share one batch. If the loop waited for the
-            // next proposal to wake it instead, the runtime might run it ahead of those tasks.
+            // The loop is busy, so request another poll and yield: other tasks can then queue several proposals, which
+            // share one batch. If the loop waited for the next proposal to wake it instead, the runtime might run it
+            // ahead of those tasks.
             waker.wake_by_ref();
             ControlFlow::Continue(())
         }));

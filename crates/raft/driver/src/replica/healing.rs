@@ -46,8 +46,9 @@ impl<G: AppendGate> Replica<G> {
     /// Makes the core offer a snapshot to followers that are blocked on a damaged entry, without waiting for the log
     /// store to drop that entry.
     ///
-    /// A compaction can be slow or fail. It is impossible if the damaged entry is the last committed one, and then no
-    /// later entry is committed while the quorum needs the follower.
+    /// Waiting for a compaction to drop the entry isn't enough, since it can be slow or fail. It is even impossible if
+    /// the damaged entry is the last committed one, and then no later entry is committed while the quorum needs the
+    /// follower.
     pub(super) fn skip_lasting_damage(&mut self) {
         let is_lasting = |_: &LogIndex| self.damage.first_after(self.tick, self.reports.tolerance).is_some();
         let Some(awaited) = self.damage.first_awaited().filter(is_lasting) else { return };

@@ -108,8 +108,8 @@ impl<G: AppendGate> Replica<G> {
     }
 }
 
-/// Offers the first `allowed` of `entries` (all if `None`) to the gate. Returns how many it admitted, and whether the
-/// log's size limit blocked any.
+/// Offers the first `allowed` of `entries` (all if `None`) to the `AppendGate`. Returns how many it admitted, and
+/// whether the log's size limit blocked any.
 fn admit(gate: &mut impl AppendGate, entries: &[Entry], allowed: Option<usize>) -> (usize, bool) {
     let asked = allowed.and_then(|allowed| entries.get(..allowed)).unwrap_or(entries);
     (if asked.is_empty() { 0 } else { gate.admit(asked).min(asked.len()) }, allowed.is_some())

@@ -22,14 +22,14 @@ impl<G: AppendGate> Replica<G> {
         self.effects.extend(self.retention.watch_memberships(first).map(Effect::Alarm));
     }
 
-    /// Returns the entry through which the log should be compacted soon: to drop a damaged entry, to free space for the
-    /// gate, or to get a stuck follower a snapshot.
+    /// Returns the entry through which the log should be compacted soon: to drop a damaged entry, to let the
+    /// `AppendGate` free payload space, or to get a stuck follower a snapshot.
     pub(super) fn compaction_wanted(&mut self) -> Option<LogIndex> {
         let overdue = |timeout| self.stuck.overdue(self.tick, &self.raft.status(), timeout);
         let stuck = self.gate.held_ticks_max().and_then(overdue);
         let stuck = stuck.filter(|index| *index <= self.gate.compaction_floor());
-        // Prefer the goal for dropping damage, even if it is lower: a compaction starts only if it can reach the wanted
-        // entry, and the gate's entry may be out of reach.
+        // Prefer the index that drops a damaged entry, even if it is lower than the one that the `AppendGate` wants: a
+        // compaction starts only if it can reach the wanted index, and the gate's may be out of reach.
         self.healing_goal().or_else(|| self.gate.compaction_wanted().max(stuck))
     }
 
@@ -52,8 +52,8 @@ impl<G: AppendGate> Replica<G> {
         for ProposalBody { ticket, .. } in self.accepted.drain_from(LogIndex::ZERO) {
             self.gate.observe(LogEvent::ProposalRefused { ticket });
         }
-        // Report only the entries after the snapshot as truncated: those that it covers stay in the log on disk until
-        // the state machine has installed it.
+        // Report only the entries after the snapshot to the `AppendGate` as truncated: the entries that the snapshot
+        // covers stay in the log on disk until the state machine has installed it.
         self.gate.observe(LogEvent::Truncated { from: point.position.index.next() });
         self.handed = point.position.index;
         self.durable = self.raft.durable_index();
@@ -111,8 +111,8 @@ impl<G: AppendGate> Replica<G> {
         let limit = self.reach().limit;
         let Some(step) = self.compaction.next_step(limit) else { return };
         let goal = self.compaction.goal().map_or(step, |goal| goal.min(limit));
-        // Drop all damaged entries in a single step, because a log store may read the entry at which a step ends, or
-        // the entries that remain.
+        // If the compaction will drop damaged entries, go past all of them in a single step. A smaller step could fail,
+        // because a log store may read the entry at which a step ends, or the entries that remain.
         let passes_damage = self.damage.first().is_some_and(|first| first <= goal);
         let through = if passes_damage { self.damage.last_intact(goal) } else { step };
         if through > self.compaction.anchor() {

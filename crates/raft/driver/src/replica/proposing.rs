@@ -17,8 +17,8 @@ impl<G: AppendGate> Replica<G> {
         if !self.has_space_for_proposals() {
             return self.refuse(ticket, ProposalRejection::Full);
         }
-        // The digest is computed before the gate's check, so a follower that computes the same digest has the bytes
-        // that were checked.
+        // Hash the body before the `AppendGate` checks it. A follower that computes the same digest then has the very
+        // bytes that were checked.
         let Some(head) = BodySizeAndDigest::of(&body) else {
             let bytes = body.len() as u64;
             let bytes_max = u64::from(u32::MAX);

@@ -51,8 +51,9 @@ impl BlockList {
         if self.rules.holds.is_some() {
             return Ok(());
         }
-        // Infer from the stored entries whether a `StateLogic` may already have put blocks. The application's type
-        // can't decide this, since members are upgraded to a `StateLogic` one at a time.
+        // Blocks that were listed before holds were recorded may belong to a `StateLogic`. Assume so if the application
+        // has stored any entries. The application's type can't decide this, since members are upgraded to a
+        // `StateLogic` one at a time.
         let has_earlier_state = self.count() > 0 && self.has_any(RowRange::Entries)?;
         self.rows.begin_change();
         self.rules_mut().holds = Some(HoldRules { has_earlier_state, has_adopted_multihashes: false });
@@ -138,8 +139,8 @@ impl BlockList {
         self.rows.begin_change();
         for (number, view) in &mut self.views {
             if self.rows.get(RowRange::ReplacedHolds(*number), key)?.is_none() {
-                // Save the old record for the frozen view. An empty value stands for an absent record, since real
-                // records are never empty.
+                // A snapshot's frozen view must still see the old record of holds, so save it before it is replaced. An
+                // empty value stands for an absent record, since real records are never empty.
                 let earlier = self.rows.get(RowRange::Holds, key)?.unwrap_or_default();
                 self.rows.insert(RowRange::ReplacedHolds(*number), key, earlier);
                 view.has_replaced_holds = true;

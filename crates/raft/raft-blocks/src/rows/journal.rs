@@ -24,8 +24,9 @@ enum JournalRecord {
 /// Durably stores `changes` as a journal. They must set the `header` row, and change each other row once, or remove it with a range.
 pub(super) fn begin(table: &dyn Table, header: &[u8], changes: Vec<Change>) -> io::Result<()> {
     let mut records = Vec::from_iter(changes.into_iter().map(JournalRecord::from));
-    // Apply single removals first, since they free space for the rest. Range removals follow the writes, because they
-    // must also remove rows that this batch sets in the range. The header comes last.
+    // Sort the journal into the order in which it is applied. Removals of single rows come first, since they free space
+    // for the rest. Range removals follow the writes, because they must also remove rows that this batch sets in the
+    // range. The header comes last.
     records.sort_by_key(|record| match record {
         JournalRecord::Remove(_) => 0,
         JournalRecord::Set(row, _) if row == header => 3,

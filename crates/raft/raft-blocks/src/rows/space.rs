@@ -74,8 +74,8 @@ impl TableSpaceGauge {
         let guard = self.space.lock();
         let Some(space) = guard.as_ref() else { return };
         let margin = if self.is_full() { headroom(space) / 16 } else { 0 };
-        // Check the file system's free bytes separately, because the Raft log can't use the free pages inside the
-        // table.
+        // The volume also counts as full if the Raft log is short of space. Only the file system's free bytes count for
+        // that, because the log can't use the free pages inside the table.
         let is_log_short = space.free_bytes < headroom(space) / 2 + margin;
         self.is_full.store(is_log_short || surplus(space) <= unsaved.cost(space) + margin, Ordering::Relaxed);
     }

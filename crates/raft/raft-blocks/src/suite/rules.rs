@@ -118,8 +118,8 @@ pub(super) async fn keys(factory: &mut impl StoreFactory) -> CheckResult {
     store.put(from_ref(&block)).await?;
     let by_multihash = store.has(&with_codec(PRIVATE_CODEC, &block).0).await?;
     store.delete(from_ref(&block)).await?;
-    // Whether a CID is expected to be present after another CID with the same multihash is put, and after that other
-    // CID is deleted.
+    // Set the expectations for two CIDs with the same multihash. In a store keyed by multihash, putting one makes the
+    // other present, and deleting one removes the other. In a store keyed by CID, they are independent.
     let (key, after_put, after_delete) =
         if by_multihash { ("multihash", Present, Absent) } else { ("CID", Absent, Present) };
     let check_aliases = async |block: &Block| {

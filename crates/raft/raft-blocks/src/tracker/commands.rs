@@ -49,15 +49,16 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         if !self.ownership.is_joining() {
             self.add_pending(listed.as_ref().unwrap_or(key), block)?;
         } else if listed.is_none() {
-            // A member that is still joining has no vote, so it can just mark the block as missing. It stores nothing,
-            // so that replaying the group's past deletes removes none of the files that were already in its store.
+            // A member that is still joining has no vote, so it needn't keep the put's bytes: mark the block as
+            // missing, to be fetched later. Since it writes no files, replaying the group's past deletes removes none
+            // of the files that were already in its store.
             self.add_missing(key)?;
         }
         Ok(is_new_hold)
     }
 
-    /// Adds `key` to the block list if necessary, and gives `holder` a hold on it. Returns the key under which the
-    /// block was already listed, if any, and whether the hold is new.
+    /// Adds `key` to the replicated block list if necessary, and gives `holder` a hold on it. Returns the key under
+    /// which the block was already listed, if any, and whether the hold is new.
     fn list_for(&mut self, holder: Holder, key: &Key) -> io::Result<(Option<Key>, bool)> {
         let listed = self.list.find_own(key)?;
         let may_be_held = listed.is_some() || self.list.rules().has_adopted_multihashes();
@@ -137,13 +138,13 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
     fn unlist(&mut self, key: &Key) -> io::Result<bool> {
         self.list.remove(key)?;
         let was_missing = self.clear_missing(key)?;
-        // Cancel the block's queued write, unless another CID still needs the same multihash: the write may be about to
-        // repair a file that they share.
+        // Cancel the deleted block's queued write, unless another listed CID has the same multihash: the write may be
+        // about to repair a file that the two CIDs share.
         if self.pending_writes.get(key).is_some() && !self.list.needs_multihash(key)? {
             self.pending_writes.remove(key);
         }
-        // Keep the file if a joining member never stored this block itself: the file may predate the member, and be
-        // meant for adoption.
+        // Don't schedule the deleted block's file for removal if this member is joining and never stored the block
+        // itself: such a file may predate the member, and be meant for adoption.
         if was_missing && self.ownership.is_joining() {
             return Ok(false);
         }
@@ -209,8 +210,8 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
                 if let Some(alias) = self.list.first_alias(KeySet::Listed, key)? {
                     self.add_pending(&alias, block)?;
                 }
-                // Don't delete the file while untracked files are protected: the put may never have been committed, and
-                // the file may predate it.
+                // The restored list doesn't have this put's block, so its file would be removed. Keep it if untracked
+                // files are protected: the put may never have been committed, and the file may predate it.
                 if self.ownership.record.protects_untracked() {
                     return Ok(());
                 }

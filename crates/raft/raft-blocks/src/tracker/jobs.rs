@@ -53,8 +53,8 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
             // Pause between write batches, since a store may sync each one. More puts then share each sync, and fewer
             // of the log's syncs have to wait for the disk.
             StoreJob::Store => Some(STORE_PAUSE_MAX.min(16 * duration)),
-            // Pause for several times the save's duration: an in-memory block list is rewritten in full each time,
-            // which must not keep the disk busy.
+            // Pause for several times the save's duration: if the replicated block list is kept in memory, each save
+            // rewrites all of it, and saves must not keep the disk busy.
             StoreJob::Save => Some(SAVE_PAUSE_MIN.max(4 * duration)),
             // Pause for as long as this step of the startup check took, so that the disk is idle half of the time.
             StoreJob::Check => Some(duration),

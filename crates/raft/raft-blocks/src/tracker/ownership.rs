@@ -19,8 +19,8 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
     /// Attaches the tracker to a member with `record`, whose store has `label`.
     pub(crate) fn attach(&mut self, member: &StoreAttachment, record: OwnershipRecord, label: Option<&str>) {
         self.has_saved_lists = self.is_durable && !member.saves_blocks;
-        // Base the limit for pending blocks on the log's size, with a margin: the log may grow to twice
-        // `max_log_bytes`.
+        // Blocks that wait to be written to the store come from the log, so their size limit must exceed the log's
+        // size. The log may grow to twice `max_log_bytes`; allow twice that.
         let logged_bytes_max = usize::try_from(member.max_log_bytes.saturating_mul(4)).unwrap_or(usize::MAX);
         self.pending_writes.bytes_max = PENDING_BYTES_MAX.max(logged_bytes_max);
         self.ownership.verdict = match record.label.as_deref() {

@@ -24,8 +24,9 @@ pub(crate) enum BlockAbsenceVerdict {
 /// still valid.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct PreReadTrackerState {
-    /// The number of snapshot restores so far; `None` while the member is catching up, restoring or identifying its
-    /// store, since it may then have a copy of the block that a read of the store doesn't find.
+    /// The number of snapshot restores so far, which reveals a restore during the read. `None` while the member is
+    /// catching up, restoring or identifying its store: a read that finds nothing then doesn't prove that the member
+    /// lacks the block.
     settled: Option<u64>,
     removal_events: u64,
 }
@@ -113,8 +114,8 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
     /// Returns how certain it is that this member lacks the block, after a read that began at `mark` completed without
     /// finding an intact copy.
     pub(crate) fn absence(&self, key: &Key, mark: PreReadTrackerState) -> BlockAbsenceVerdict {
-        // A joining member can't confirm that it lacks a block: its log may contain puts that it hasn't written to the
-        // store.
+        // The failed read proves nothing if the member was catching up, restoring or identifying its store meanwhile.
+        // Nor does it on a joining member, whose log may contain puts that it hasn't written to the store.
         let is_settled =
             mark.settled.is_some() && mark.settled == self.read_mark().settled && !self.ownership.is_joining();
         if !is_settled || !self.is_missing(key).unwrap_or(false) {

@@ -25,8 +25,8 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
     pub(super) fn load_pending(&mut self) -> io::Result<()> {
         for (key, bytes) in self.list.rows.all_pairs(RowRange::PendingWrites)? {
             let key = Key::new(&key);
-            // If the saved bytes are damaged, skip the block. The check after the start then finds it missing from the
-            // store.
+            // Queue the saved block for writing to the store, unless its bytes are damaged. The startup check then
+            // finds the skipped block missing from the store, and has it repaired.
             if let Ok(block) = block_of::<B>(&key, bytes.into()) {
                 self.add_pending(&key, block)?;
             }
@@ -47,8 +47,8 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         self.list.seal()
     }
 
-    /// Seals the block list's write buffer if it is full. In the middle of a transaction, this is allowed only for a
-    /// snapshot restore, since the next start repeats an interrupted restore.
+    /// Seals the replicated block list's write buffer if it is full. In the middle of a transaction, this is allowed
+    /// only for a snapshot restore, since the next start repeats an interrupted restore.
     pub(crate) fn limit_rows(&mut self, is_restoring: bool) -> io::Result<()> {
         let rows = &self.list.rows;
         if rows.is_buffer_full() && (is_restoring || !rows.has_uncommitted()) { self.seal() } else { Ok(()) }

@@ -51,7 +51,7 @@ pub(crate) struct BlockTracker<B: BlockStoreBackend> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum StartupPhase {
     /// The member is applying the entries that were committed before its start. `needs_check` says whether the store
-    /// must then be checked for every listed block, as after loading a saved block list.
+    /// must then be checked for every listed block, as after loading a saved copy of the replicated block list.
     Replaying {
         needs_check: bool,
     },

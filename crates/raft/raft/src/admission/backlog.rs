@@ -101,8 +101,8 @@ impl ApplyBacklogTracker {
 
     /// Records another voter's report of its apply backlog.
     pub(crate) fn take_report(&mut self, from: NodeId, mut report: BacklogReport, now: Instant) {
-        // Limit the cost, which might otherwise overflow. At a higher cost, no batch would get a response in time
-        // anyway.
+        // Cap the reported fixed cost of an apply call at the request timeout, so that calculations with it can't
+        // overflow. At a higher cost, no batch would get a response in time anyway.
         report.cost.fixed = report.cost.fixed.min(self.request_timeout);
         self.reports.insert(from, (report, now));
         self.update_majority(now);

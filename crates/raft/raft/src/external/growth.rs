@@ -17,7 +17,8 @@ impl<A: App> RunningMember<A> {
             return Some(self.driver.node());
         }
         let table = self.health.table.lock();
-        // A peer's report of a full volume counts only while the peer also reports its store as full.
+        // A peer reports on its volume only while its block store is full, so the last report becomes stale afterwards.
+        // Ignore it unless the peer still reports its store as full.
         let is_still_full = |id: &NodeId| table.blocks.get(id).is_some_and(|(_, health)| health.is_full);
         let full = Vec::from_iter(table.full_volumes.iter().copied().filter(is_still_full));
         drop(table);

@@ -66,8 +66,8 @@ impl PeerResponder {
                     () = unwanted => {}
                     _repeated_if_lost = transport.bulk(peer, Bulk { header: notice.encode(), body }) => {}
                 }
-                // Loop again if the peer has sent a new request, which may arrive before the transport has confirmed
-                // this response.
+                // Stop unless the peer has sent a new request meanwhile. That can happen because the peer may receive
+                // this response before the transport confirms its delivery.
                 if wanted.borrow().0 == token {
                     break;
                 }

@@ -56,8 +56,8 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> Deduplicated<A> {
     /// Returns the stored reply to an earlier attempt of this request, or the error that refuses it. Returns `None` if
     /// the request should be executed.
     fn known_reply(&self, key: &Key) -> Option<Result<A::Reply, RequestError>> {
-        // Return a stored reply only if it survives another encode and decode. One that was misread as a different enum
-        // variant fails that check.
+        // Decode the stored reply, and use it only if it survives another encode and decode. That check catches a reply
+        // that was misread as a different enum variant.
         let reply = |first: &Record| decode(first.reply.as_ref()?).ok().filter(|reply| encode_readable(reply).is_ok());
         Some(self.history.find(key).transpose()?.and_then(|first| reply(first).ok_or(RequestError::ReplyDropped)))
     }
@@ -111,8 +111,8 @@ impl<A: App<Reply: Serialize + DeserializeOwned>> Deduplicated<A> {
             }
             inner.write_to(out)
         });
-        // Keep the inner snapshot's flag: a block list on disk has a request table, so the request history that is
-        // added here survives a restart.
+        // Keep the inner snapshot's claim that the on-disk replicated block list stores all of its contents. That stays
+        // true with the request history added, which the list's database stores in its request table.
         snapshot.is_of_block_list = is_of_block_list;
         snapshot
     }

@@ -62,8 +62,9 @@ impl<const MIN: usize, const MAX: usize> RequestHistory<MIN, MAX> {
         if !(1..=ID_BYTES_MAX).contains(&key.id.len()) {
             return Err(RequestError::InvalidId);
         }
-        // `mark` is the history's next record number from before the client's first attempt. While `first <= mark`, a
-        // record of that attempt can't have been evicted, so a missing record means that the request is new.
+        // Look up the id among the stored records. A client's `mark` is the number that the next record would have had
+        // before its first attempt. While `first <= mark`, no record since then has been evicted, so a missing record
+        // means that the request is new.
         match (self.numbers.get(&key.id).and_then(|number| self.get(*number)), key.mark) {
             (Some(record), _) if record.fingerprint != key.fingerprint => Err(RequestError::Conflict),
             (None, Some(mark)) if self.next() < mark => Err(RequestError::InvalidMark),
@@ -88,7 +89,8 @@ impl<const MIN: usize, const MAX: usize> RequestHistory<MIN, MAX> {
         let newest = self.newest_index();
         let stamp = key.stamp.filter(|stamp| stamp.horizon.is_some() || self.is_timed());
         let index = stamp.map_or(newest, |stamp| stamp.index);
-        // Records from protocol 1, or from another group's log, have no known age. Measure their age from this entry.
+        // A record's age is measured from its log index. Records from protocol 1 have none, and those from another
+        // group's log have a meaningless one, so give them this entry's index.
         if stamp.is_some() && (!self.is_timed() || index < newest) {
             self.records.iter_mut().for_each(|record| Arc::make_mut(record).index = index);
             (self.first..self.next()).for_each(&mut changed);
@@ -97,8 +99,8 @@ impl<const MIN: usize, const MAX: usize> RequestHistory<MIN, MAX> {
         let reply = reply.filter(|bytes| bytes.len() <= REPLY_BYTES_MAX).map(Into::into);
         self.append(Record { id: key.id, fingerprint: key.fingerprint, reply, index });
         for _ in 0..EVICTIONS_MAX {
-            // Also evict above `MAX` for a request without a stamp. A wrapper application built it, so it has no
-            // retention horizon that would expire old records.
+            // Evict the oldest record once it has expired. A request that a wrapper application built has no stamp, and
+            // so no retention horizon to expire records: in that case, evict whenever there are more than `MAX`.
             let is_due = self.is_oldest_past(stamp) || stamp.is_none() && self.records.len() > MAX;
             let may_evict = is_due && self.records.len() > MIN;
             let Some(oldest) = self.records.pop_front_if(|_| may_evict) else { break };

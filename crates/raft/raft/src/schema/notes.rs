@@ -44,7 +44,8 @@ impl ItemTypes {
         let vanished = || self.types.iter().filter(|old| read.iter().all(|new| new.name != old.name));
         let is_replaced = |old: &&StoredType| self.appeared(read).any(|new| compare(old, new).is_ok());
         let Some(old) = vanished().find(|old| !is_replaced(old)) else { return Ok(()) };
-        // Skip the types that `admit` refuses: the restore only got this far because the user accepted those changes.
+        // Look for a newly named type that matches none of the vanished ones. Skip those that `admit` refuses: they
+        // would already have failed the restore unless the user had accepted the change.
         let mut admitted = self.appeared(read).filter(|new| self.admit(new).is_ok());
         let new = admitted.find(|new| vanished().all(|old| compare(old, new).is_err()));
         new.map_or(Ok(()), |new| compare(old, new))

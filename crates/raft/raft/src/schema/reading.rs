@@ -26,8 +26,9 @@ impl Shape {
         match read_all(self, command, None) {
             Err(ShapeReadStopReason::NoVariant { rest }) => match read_all(own, command, Some(rest)) {
                 Err(ShapeReadStopReason::Wanted(name)) => Some(format!("the variant `{name}`")),
-                // Even this member's own shape doesn't fit the command, so nothing can be concluded. A hand-written
-                // `Deserialize` may read other parts than its shape shows.
+                // The command doesn't match the shape of its own type either, so nothing can be concluded about the
+                // other type. That happens if a hand-written `Deserialize` reads other parts than its traced shape
+                // shows.
                 Err(ShapeReadStopReason::NoVariant { .. }) => None,
                 _ => Some("a variant".to_owned()),
             },

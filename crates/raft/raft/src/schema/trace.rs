@@ -249,8 +249,8 @@ impl<'de> Deserializer<'de> for ProbeDeserializer<'_> {
 
     fn deserialize_newtype_struct<V: Visitor<'de>>(self, _: &'static str, visitor: V) -> Result<V::Value, Error> {
         match (self.path, self.sampled) {
-            // Produce the sample as a one-element tuple: only then does a derived newtype reveal whether its field uses
-            // `deserialize_with`.
+            // To produce a sample of a newtype, deserialize it as a one-element tuple: only then does derived code
+            // reveal whether the field uses `deserialize_with`, and so must not get a sample.
             (None, SampledType::Other(_)) => self.deserialize_tuple(1, visitor),
             _ => visitor.visit_newtype_struct(self.deeper(self.path)?),
         }

@@ -63,8 +63,8 @@ impl StoredType {
                 }
             })
         };
-        // Compare the shapes as release 0.6.0 describes them first, so that a change keeps the id for
-        // `accept_type_change` that this release gave it.
+        // First compare the shapes in the simpler form that release 0.6.0 used. A change that 0.6.0 also detects then
+        // keeps the `accept_type_change` id that 0.6.0 reported for it.
         compare(&old.shape.plain(), &self.shape.plain())?;
         compare(&old.shape.unfolded(), &self.shape.unfolded())?;
         self.shape = compare(&old.shape, &self.shape)?;

@@ -94,8 +94,9 @@ impl<A: App> SnapshotExport<A> {
             if let Some(peer) = status.progress.get(&self.peer).filter(|peer| matched < peer.match_index) {
                 matched = peer.match_index;
                 heard = Instant::now();
-                // Finish once the peer reaches the last index as of its first progress. With a moving goal, a peer that
-                // is slower than the writes would block log compaction forever.
+                // Stop retaining log entries for the peer once it has caught up to a fixed goal: the log's last index
+                // when the peer first made progress. With a moving goal, a peer that is slower than the writes would
+                // block log compaction forever.
                 if *goal.get_or_insert(status.last.index) <= matched {
                     break;
                 }

@@ -119,8 +119,8 @@ async fn keep_writing(
         }
         for (id, node) in run_state.running.lock().iter() {
             let padded = node.last_entry().map_or(0, |last| last.index.since(first)).min(node.stats().log_size);
-            // Allow twice the limit, as a margin for entries without commands, entries in flight, and the snapshot's
-            // addition to the limit.
+            // Check that the log stays within twice `max_log_bytes`. The factor allows for entries without commands,
+            // entries in flight, and the rise of the limit with the snapshot's size.
             if padded * PADDING_BYTES as u64 > 2 * run_state.config.max_log_bytes {
                 return Err(format!("the log of member {id} has {padded} entries of {PADDING_BYTES} bytes"));
             }

@@ -46,7 +46,8 @@ pub(crate) async fn strand_a_follower(run_state: &SimulationRunState) -> Result<
 
     others.sort_by_key(|id| !run_state.leads(*id));
     let damaged = run_state.disks.draw(1..others.len() as u64 + 1) as usize;
-    // Skip the entries cached since the restart: the new term's first entry, and one write per member.
+    // The number of newest entries not to damage, because members serve them from their caches: those appended since
+    // the restart, which are the new term's first entry and one write per member.
     let cached = others.len() as u64 + 1;
     for id in &others[..damaged] {
         damage_applied_entry(run_state, *id, cached + run_state.disks.draw(0..missed));

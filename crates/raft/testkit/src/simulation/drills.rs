@@ -80,8 +80,9 @@ impl AppReplayChecks<'_> {
         let what = format!("with a snapshot taken after command {} and written after {}", self.count, batch.end());
         let snapshot = self.reference.app.freeze();
         let timeout = &self.checker.model.blocked_timeout;
-        // Write the snapshot on another thread, at the latest after a timeout: it may freeze the state by holding a
-        // lock, which blocks `apply` until it is written.
+        // Write the snapshot on another thread, after the next commands are applied or a timeout expires. The timeout
+        // prevents a deadlock if the snapshot freezes the state by holding a lock, which blocks `apply` until it is
+        // written.
         let written = std::thread::scope(|scope| {
             let (applying, applied) = mpsc::channel::<()>();
             let writer = scope.spawn(move || {
@@ -130,8 +131,8 @@ impl AppReplayChecks<'_> {
         invariant: Invariant,
     ) -> Result<AppInstance, InvariantViolation> {
         let what = format!("after a restart with {} committed and {uncommitted} uncommitted commands", self.count);
-        // Ignore failures here. Wrong replies are detected by the copies that commit these commands, which can identify
-        // the cause.
+        // Apply commands without committing them, so that the restart interrupts a transaction. Ignore failures here:
+        // the copies that do commit these commands detect wrong replies, and can identify the cause.
         let _checked_later = invariant.catching(|| self.apply(&mut copy, self.count + uncommitted));
         let mut copy = invariant.blamed(&what, || Ok(copy.reopen()))?;
         copy.resume()?;

@@ -73,8 +73,8 @@ impl TransportHooks for SimulatedLink {
     }
 
     /// Delays a snapshot chunk, and sometimes schedules a power cut at its receiver, aimed at the start of the
-    /// installation. A small snapshot has three chunks; the receiver stores the last in one file change, records the
-    /// types in four more, and then begins the installation.
+    /// installation. A small snapshot has three chunks; the receiver stores the last in one file change and records the
+    /// types in four more, so a cut after five changes hits the installation.
     async fn passes_bulk(&self, to: NodeId, _transfer: &mut Bulk) -> bool {
         let Some(run_state) = self.life.upgrade().as_deref().cloned() else { return false };
         let is_last = self.chunks.fetch_add(1, Ordering::Relaxed) % 3 == 2;

@@ -21,7 +21,8 @@ pub(crate) async fn transfer(
 ) -> Result<(), Error> {
     let was_leader = run_state.leads(target);
     let outcome = node.transfer_leadership(target).await;
-    // Exempt `target` from the priority check even if the call has failed, since it may still win the next term.
+    // An explicit transfer overrides leader priorities, so allow `target` to lead whatever its priority. Do so even if
+    // the transfer has failed, since `target` may still win the next term.
     let newest = run_state.running.lock().values().map(SimulatedNode::current_term).fold(node.current_term(), Ord::max);
     run_state.priorities.overrides.lock().insert(target, newest.next());
     outcome?;

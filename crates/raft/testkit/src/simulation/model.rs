@@ -123,7 +123,8 @@ impl AppInstance {
     /// Commits a new position without applying a command, as a member does for a log entry that has none.
     pub(crate) fn commit_nothing(&mut self) -> Result<(), InvariantViolation> {
         Invariant::Commits.catching(|| self.store([&self.committed.to_le_bytes()[..], &[0xff]].concat()))?;
-        // Store the usual position again, because it may be part of the state that is compared with other copies.
+        // The commit above stored a made-up position. Store the real one again, because it may be part of the state
+        // that is compared with other copies.
         self.commit(self.committed)
     }
 
@@ -196,7 +197,8 @@ impl<A: App> TypeErasedApp for A {
         });
         let mut commands = decoded.collect::<Result<Vec<_>, _>>()?.into_iter();
         let count = batch.len();
-        // Set the protocol version of a new group. These copies run outside any member, so nothing else sets it.
+        // Apply the commands under protocol 2, as a new group does. A member would set that version, but these copies
+        // of the application run outside any member.
         let finding = match with_applied_protocol(2, || self.apply_batch(&mut commands)) {
             Err(error) => format!("failed: {error}"),
             Ok(_) if commands.len() > 0 => format!("took {} of {count} commands", count - commands.len()),

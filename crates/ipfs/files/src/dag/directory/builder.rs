@@ -105,8 +105,8 @@ impl DirectoryBuilder {
         let has_few = unixfs_options.directory_links_max.is_none_or(|links_max| entries.len() <= links_max);
         let names_and_cids = |(name, (cid, _)): (&Bytes, &(Cid, u64))| name.len() + cid.to_bytes().len();
         let measure: usize = entries.iter().map(names_and_cids).sum();
-        // The block contains all names and CIDs. If they alone exceed the limit, either `DirectorySizeMethod` leads to
-        // sharding, so don't encode a single block.
+        // Try to encode the directory as a single block, unless its names and CIDs alone exceed the size limit: it
+        // would then be sharded under either `DirectorySizeMethod`.
         if has_few && measure <= profile.directory_bytes_max {
             let link = |(name, (cid, size)): (&Bytes, &(Cid, u64))| PbLink {
                 name: Some(name.clone()),

@@ -120,7 +120,8 @@ impl DirectoryEdit {
                 self.metadata = metadata;
             }
             match opened {
-                // Add the links in reverse, so that the first entry with a duplicated name overwrites the later ones.
+                // Rebuild the directory from its links in reverse. The builder keeps the last entry added under a name,
+                // so the first of several links with one name wins.
                 DecodedDirectory::Plain(links) => {
                     return self.anew(links.into_iter().rev().map(entry)).map(Step::Ready);
                 }
@@ -195,8 +196,8 @@ impl DirectoryEdit {
             push(&new.cid.to_bytes(), &new.name, new.total_size);
         }
         let bytes = writer.finish(Some(&metadata.onto(UnixFs::new(UnixFsKind::Directory)).encode()));
-        // Neither `DirectorySizeMethod` gives more than the block's length, so a block within the limit never needs
-        // sharding.
+        // Neither `DirectorySizeMethod` measures a directory as larger than its encoded block, so a block within the
+        // size limit never needs sharding.
         let fits = bytes.len() <= self.unixfs_options.profile.directory_bytes_max
             && self.unixfs_options.directory_links_max.is_none_or(|links_max| links <= links_max);
         (visited.is_ok() && is_usual && fits).then(|| BuiltUnixFsNode::single(&self.unixfs_options, bytes, below))

@@ -229,7 +229,8 @@ impl FileReader {
         let below = self.stack.len();
         for (link, size) in links.into_iter().zip(message.block_sizes) {
             let end = start.checked_add(size).ok_or_else(lie)?;
-            // Skip children outside the range, and also empty ones: a small DAG of empty nodes can have 2^60 paths.
+            // Skip children outside the requested range. Skip empty children too: a small malicious DAG of empty nodes
+            // can have 2^60 paths to visit.
             if start.max(self.range.start) < end.min(self.range.end) {
                 let depth = part.depth + 1;
                 self.stack.push(FilePart { node: WantedBlock::new(link.cid), start, size: Some(size), depth });

@@ -60,8 +60,8 @@ pub(crate) async fn stat(call: RpcCall) -> Result<Response, RpcError> {
         }
     }
     if call.query.flag("with-local", false)? {
-        // A DAG in MFS is always complete, so its recorded size is used. Other content is walked, and the command fails
-        // at the first absent block.
+        // Compute `SizeLocal`. A DAG in MFS is always complete, so its recorded size is used. A DAG outside MFS is
+        // walked, and the command fails at the first absent block.
         let bytes =
             if elsewhere.is_some() { bytes_on_all_paths(call.node(), &stat.cid).await? } else { stat.total_size };
         (response["WithLocality"], response["Local"], response["SizeLocal"]) = (true.into(), true.into(), bytes.into());

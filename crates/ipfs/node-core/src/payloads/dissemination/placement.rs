@@ -19,8 +19,8 @@ pub(super) enum StoreRequestState {
     Pushed {
         counter: u64,
     },
-    /// Push number `counter` is overdue but still being sent. Other members get the block meanwhile, but this one gets
-    /// no second copy: on a slow link both copies would take twice as long.
+    /// Push number `counter` to this member is overdue but still being sent. The block is pushed to other members
+    /// meanwhile, but not to this one again: on a slow link, two concurrent copies would each take twice as long.
     Late {
         counter: u64,
     },

@@ -27,8 +27,8 @@ impl<P: Payload> PayloadExchange<P> {
         ticket
     }
 
-    /// Deletes copies of `packed` blocks, each given with the last entry that needs the copy. Returns the blocks whose
-    /// deletion has begun.
+    /// Deletes the local copies of the `packed` blocks, which are also in the bucket. Each is given with the index of
+    /// the last log entry that needs its local copy. Returns the blocks whose deletion has begun.
     ///
     /// A copy stays if the log still has that entry, if the block is in use or was used since the eviction began, or if
     /// too many deletions are under way.

@@ -11,9 +11,9 @@ use crate::payloads::payload::{BlockDescriptor, Payload};
 impl<P: Payload> PayloadExchange<P> {
     /// Checks whether a full store has free space again. Call this after each tick.
     ///
-    /// Every `full_ticks`, the exchange tells its peers that the store is full, and tries to store a probe as long as
-    /// the refused block, up to 2 MiB. Once a probe is stored, the store no longer counts as full, and the probe is
-    /// reclaimed. `hash` makes a payload of the probe's bytes.
+    /// Every `full_ticks`, the exchange tells its peers that the store is full, and tries to store a probe: a filler
+    /// block of the same size as the block that the store refused, up to 2 MiB. Once a probe is stored, the store no
+    /// longer counts as full, and the probe is reclaimed. `hash` makes a payload of the probe's bytes.
     ///
     /// While the store is full, the import of a snapshot first deletes the blocks that the snapshot doesn't reference.
     pub(crate) fn monitor_capacity(&mut self, hash: impl FnOnce(Vec<u8>) -> Option<P>) {

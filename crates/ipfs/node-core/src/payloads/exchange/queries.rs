@@ -36,8 +36,9 @@ impl<P: Payload> PayloadExchange<P> {
     /// The highest index the log may be compacted to, as far as the exchange is concerned; zero before
     /// `ReplayFinished`.
     ///
-    /// Every *applied* inlined body up to the index is durable in the store, and no export needs an entry up to the
-    /// index. Never compact beyond the minimum of this index, the applied index and the catalog's flushed index.
+    /// The inlined blocks of every *applied* entry up to the index are durable in the store, and no snapshot export
+    /// needs an entry up to the index. Never compact beyond the minimum of this index, the applied index and the
+    /// catalog's flushed index.
     #[must_use]
     pub fn compaction_floor(&self) -> LogIndex {
         self.inlines.floor().min(self.exports.floor())
@@ -61,8 +62,9 @@ impl<P: Payload> PayloadExchange<P> {
 
     fn compaction_for_deletes(&self) -> Option<LogIndex> {
         let Some((first, blocks)) = self.ledger.held_back() else {
-            // Deletes from before a restart aren't tracked, but replayed puts still keep their blocks from being
-            // reclaimed. If space is short, compact the replayed entries to free those blocks.
+            // No deleted block is known to wait for a compaction, but deletes from before a restart aren't tracked, and
+            // the replayed log entries may still keep such blocks from being reclaimed. If space is short, compact
+            // those entries.
             let through = self.replayed.min(self.compaction_floor());
             let may_free = self.log.len() > MANY_BLOCKS && self.ledger.compacted_through() < through;
             return (self.ledger.is_short() && may_free).then_some(through);

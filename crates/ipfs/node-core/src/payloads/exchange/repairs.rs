@@ -18,7 +18,8 @@ impl<P: Payload> PayloadExchange<P> {
             return;
         }
         self.repairs.open(named.name, self.now.saturating_add(self.config.repair_ticks_max));
-        // Take the lease first: without a lease the ledger would forget a block recorded as visible and healthy.
+        // Lease the block before marking it as damaged, so that the ledger keeps its record: the ledger forgets a
+        // healthy block that is in the catalog and has no lease.
         self.ledger.lease(named.name, LeaseHolder::Reader);
         self.ledger.damaged(named.name, named.length);
         self.fetches.want(named, FetchPurpose::Repair);

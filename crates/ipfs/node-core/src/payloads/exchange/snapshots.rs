@@ -11,10 +11,10 @@ use crate::payloads::snapshot_import::{ImportContext, SnapshotImport};
 use crate::payloads::ticket::SnapshotExportId;
 
 impl<P: Payload> PayloadExchange<P> {
-    /// Delays the sweep for orphaned blocks until an entry or a snapshot has replaced the lost tail of the log. Call
-    /// this before the replay.
+    /// Delays the sweep for orphaned blocks until an entry or a snapshot has replaced the lost tail of the log, because
+    /// the lost entries' blocks would look like orphans. Call this before the log is replayed.
     ///
-    /// A full store still drops the blocks that a snapshot doesn't reference.
+    /// Even during the delay, a full store drops the blocks that an incoming snapshot doesn't reference.
     pub(crate) const fn await_lost_tail(&mut self, lost: LostLogTail) {
         self.reclamation.log_lost(lost);
     }
@@ -47,9 +47,9 @@ impl<P: Payload> PayloadExchange<P> {
 
     pub(super) fn receive_snapshot(&mut self, from: NodeId, message: ExchangeMessage) {
         match message {
-            // Don't export a snapshot to a removed peer, which may have asked before its removal. If a forced recovery
-            // removed it while a majority was still running, it belongs to that majority, whose log has diverged from
-            // this one.
+            // Don't export a snapshot to a removed peer, which may have asked before its removal. A peer that a forced
+            // recovery removed may still be part of a running majority of the old cluster, whose log has diverged from
+            // this node's.
             ExchangeMessage::SnapshotWanted(_) if self.view.is_removed(from) => {}
             ExchangeMessage::SnapshotWanted(wanted) => {
                 let moment = (self.now, self.applied, &self.config);

@@ -42,8 +42,8 @@ impl<P: Payload> BlockLedger<P> {
             self.reclaiming += 1;
             out.push(ExchangeEffect::Delete { name });
         } else {
-            // Don't delete yet: an entry referenced the block, but its outcome is unknown since the restart. Start a
-            // grace period instead.
+            // The block isn't in the catalog, but a log entry referenced it, and that entry's outcome is unknown since
+            // the restart. Start a grace period instead of deleting the block now.
             record.staged_since = Some(self.now);
         }
         self.settle(name);

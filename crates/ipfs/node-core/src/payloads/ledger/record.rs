@@ -88,8 +88,8 @@ pub(super) enum CatalogVisibility {
 pub(super) enum GracePeriodState {
     /// The block is kept for `grace_ticks`, or only for `evict_ticks_min` if it doesn't fit within the staging limits.
     Granted,
-    /// The sweep found the block. It is kept for `grace_ticks` even if it doesn't fit within the staging limits,
-    /// because a node that is catching up may be about to need it.
+    /// The sweep for orphans found the block in the store, but not in the catalog. It is kept for `grace_ticks` even if
+    /// it doesn't fit within the staging limits, because a node that is catching up may be about to need it.
     Orphan,
     /// The block may be reclaimed at once, because its space is needed.
     Forfeited,

@@ -1,10 +1,10 @@
 //! Accounts for staged blocks: those in the store that neither a log entry nor the catalog references.
 //!
-//! A block that is being written was admitted, and always counts towards the staging limits. A block that is in the
-//! store already can become staged without any admission: its entry is truncated or compacted while the block isn't in
-//! the catalog, a snapshot replaces the catalog, or the sweep finds it after a restart. The log and the store may hold
-//! far more of those than the limits allow. They count only as far as they fit, because otherwise the node would refuse
-//! every put until they are deleted.
+//! A block that is being written was checked against the staging limits, and always counts towards them. A block that
+//! is in the store already can become staged without that check: its entry is truncated or compacted while the block
+//! isn't in the catalog, a snapshot replaces the catalog, or the sweep finds it after a restart. The log and the store
+//! may hold far more of those than the limits allow. Such blocks count only as far as they fit within the limits,
+//! because otherwise the node would refuse every put until they are deleted.
 
 use crate::payloads::config::PayloadExchangeConfig;
 

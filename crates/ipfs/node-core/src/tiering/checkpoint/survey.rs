@@ -39,8 +39,9 @@ pub(super) struct CheckpointCheckResult {
     /// The key of a missing or damaged object that the newest checkpoint or restore point needs.
     pub(super) damage: Option<String>,
     hashed_at: Option<Duration>,
-    /// The bucket attachment's id and the log position of the latest catalog audit when chunks were last hashed. A
-    /// change of either triggers a new check. `blockraft scrub` starts an audit.
+    /// The bucket attachment's id and the log position of the latest catalog audit, both as of the last time that the
+    /// checkpoints' chunks were hashed. A change of either triggers a new check, so `blockraft scrub`, which starts an
+    /// audit, triggers one too.
     occasion: (u64, Option<Position>),
 }
 

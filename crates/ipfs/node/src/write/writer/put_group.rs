@@ -142,7 +142,8 @@ impl CommandWriter {
     ) -> Vec<PutReply> {
         let Some(longest) = items.iter().map(|item| item.block.bytes().len()).max() else { return Vec::new() };
         let bytes: usize = items.iter().map(|item| item.block.bytes().len().max(1)).sum();
-        // Choose the inlining limit for the load that the last put of the group would see.
+        // Choose the maximum size of a block that is inlined in the log, counting the group's other puts as load that
+        // is already in flight.
         let inline_bytes_max = self.inline_bytes_max_beside(items.len() - 1, bytes - longest);
         let waiting_since = Instant::now();
         let _permit = match self.admit_puts(reader, items.len() as u32, bytes as u32).await {
@@ -180,7 +181,8 @@ impl CommandWriter {
         if items.is_empty() {
             return Vec::new();
         }
-        // Keep the round's guard and the data plane's payload guard until the puts have finished.
+        // Keep `_round` and `_hold` until the puts have finished: dropping them ends this group's part in the write
+        // round, and lets the data plane release the payloads.
         let (_round, _hold, mut open) = self.replicate_group(&mut machines).await;
         if !machines.iter().any(|(_, step)| matches!(step, WriteStep::Spread(_))) {
             self.submit_group(&mut machines, &items).await;

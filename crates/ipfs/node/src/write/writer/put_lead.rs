@@ -34,9 +34,9 @@ impl CommandWriter {
             let mut puts = Vec::new();
             let mut request_id = request_id;
             for (block, signal) in blocks.iter().zip(&signals) {
-                // For a block that is already in the catalog, wait until its put has finished, not just until it is
-                // queued. The command would succeed even after a failed put, although the block's copies may be
-                // damaged.
+                // The command is sent once every put has signalled. A new block signals when its put is queued, but a
+                // block that is already in the catalog only when its put has succeeded: otherwise the command would
+                // succeed even after a failed put, although the block's copies may be damaged.
                 let queued = (!reader.sees(block.multihash())).then_some(signal);
                 puts.push(async move {
                     self.perform(Some(request_id), PutRequest { block, reader, queued })

@@ -1,7 +1,8 @@
-//! Remembers which recently uploaded blocks are dag-pb leaves, so that their pin doesn't read them back.
+//! Remembers which recently uploaded blocks are dag-pb leaves, so that pinning them doesn't have to read them back to
+//! look for links.
 //!
-//! Puts carry no codec. But whether a block is a dag-pb node without links follows from its verified bytes, so an entry
-//! can never become wrong. It says nothing about the block's presence.
+//! Leaves are recognized by their verified bytes, because a put doesn't state a codec. The bytes of a multihash never
+//! change, so a remembered leaf can't become wrong. Being remembered doesn't mean that the block is still stored.
 
 use std::collections::HashSet;
 use std::{fmt, mem};

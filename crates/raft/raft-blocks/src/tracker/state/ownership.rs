@@ -67,7 +67,8 @@ pub(crate) fn group_of(label: &str) -> Option<&str> {
 }
 
 /// Whether the member that wrote this store label last started with `take_over_store`. If that member loses its
-/// directory, the option is probably still set, so the option is ignored for a store with such a label.
+/// directory, it probably restarts with the option still set. The option is ignored for a store with such a label, so
+/// that the store isn't taken over again by accident.
 pub(crate) fn is_taken_over(label: &str) -> bool {
     label.ends_with(TAKEN_OVER)
 }
@@ -107,8 +108,8 @@ impl StoreOwnership {
         self.verdict == StoreOwnershipVerdict::Unrecognised
     }
 
-    /// Whether the store may have copies torn by a power cut. A volume that is mounted again has missed the replayed
-    /// puts that would have replaced them.
+    /// Whether the store may have block copies that a power cut has torn. Replaying the log normally rewrites them, but
+    /// a volume that was unmounted during the replay has missed those writes.
     pub(crate) fn may_have_torn_copies(&self) -> bool {
         self.is_unrecognised() || self.record.has_run_unrecognised
     }
