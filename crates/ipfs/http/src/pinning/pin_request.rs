@@ -67,7 +67,8 @@ impl ParsedPinRequest {
     }
 }
 
-/// Converts the result of a pin request for `cid` in `pins`. A quota error includes the owner's usage.
+/// Converts the failure of a pin request for `cid` in `pins` into an HTTP error. A quota error includes the owner's
+/// usage.
 pub(crate) async fn placed<T>(pins: &PinSet, result: Result<T, PinRequestError>, cid: &Cid) -> Result<T, PinningError> {
     if let Err(error @ PinRequestError::Pin(PinError::OverQuota)) = &result
         && let Some(usage) = pins.quota_usage(Some((cid, PinExtent::Recursive))).await

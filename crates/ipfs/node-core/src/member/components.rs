@@ -52,10 +52,10 @@ pub struct MemberResources<'a> {
 
 /// The components of a member, for the caller to take apart and run.
 ///
-/// The append gate, which keeps an entry out of the log until its payloads are stored, belongs in a
-/// [`Replica`](blockraft_driver::Replica); steps of the replica and application of entries by the state machine may run
-/// concurrently. The caller performs `effects` in order, and passes `machine_inputs` to the gate in order. `P` is the
-/// type by which the data plane refers to a block's bytes.
+/// The append gate, which keeps an entry out of the log until its payloads are stored, must be installed in a
+/// [`Replica`](blockraft_driver::Replica). The replica may run while the state machine applies entries. The caller
+/// performs `effects` in order, and passes `machine_inputs` to the gate in order. `P` is the type by which the data
+/// plane refers to a block's bytes.
 #[derive(Debug)]
 pub struct MemberComponents<P = BlockPayload> {
     /// The state of the log.

@@ -57,8 +57,8 @@ impl AccessTimes {
         self.recent(name).is_some()
     }
 
-    /// Returns the eviction rank of a block, assuming that it has no links. `needed` is the index of the entry that
-    /// last put it.
+    /// Returns the eviction rank of a block, assuming that it has no links. `needed` is the index of the latest log
+    /// entry that put the block.
     pub(crate) fn rank(&self, name: &Multihash, needed: LogIndex) -> EvictionRank {
         let read = self.recent(name);
         let put = (needed, 0);

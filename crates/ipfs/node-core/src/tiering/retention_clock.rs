@@ -20,8 +20,8 @@ pub(crate) struct RetentionClock {
 }
 
 impl RetentionClock {
-    /// Starts at the time of the `newest` point, because a new leader can't tell idle time since then from a clock
-    /// jump.
+    /// Starts the clock at the time of the `newest` restore point. A new leader can't tell idle time since then from a
+    /// clock jump, which would expire restore points early.
     pub(crate) const fn new(newest: u64) -> Self {
         Self { read: newest, believed: newest, doubted_for: 0 }
     }

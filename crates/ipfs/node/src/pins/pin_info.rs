@@ -24,7 +24,7 @@ pub struct PinInfo {
     pub is_complete: bool,
     /// Whether the pin is complete, and its [`progress`](Self::progress) counts each block exactly once.
     pub is_measured: bool,
-    /// The id; newer pins have higher ids. Some pins without a name from earlier releases have none.
+    /// The pin's id; newer pins have higher ids. `None` for some unnamed pins that earlier releases created.
     pub id: Option<PinId>,
     /// The pin's progress, if the pin has an id.
     pub progress: Option<PinProgress>,
