@@ -196,10 +196,19 @@ fn read_source<F: FnMut(Result<FilePiece, FileToBlockError>) -> Result<(), Recei
         InputSource::Unreadable(path, error) => (path.display().to_string(), Err(error)),
         InputSource::Stdin => ("-".to_owned(), Ok(Box::new(io::stdin().lock()))),
     };
-    let mut reader = match opened {
-        Ok(reader) => reader,
-        Err(source) => return unnamed.fail(FileToBlockError::Io { name, source }),
-    };
+    match opened {
+        Ok(reader) => read_pieces(name, reader, is_stdin, chunk, unnamed),
+        Err(source) => unnamed.fail(FileToBlockError::Io { name, source }),
+    }
+}
+
+fn read_pieces<F: FnMut(Result<FilePiece, FileToBlockError>) -> Result<(), ReceiverClosed>>(
+    name: String,
+    mut reader: impl Read,
+    is_stdin: bool,
+    chunk: Option<u64>,
+    unnamed: &mut UnhashedPieces<F>,
+) -> Result<(), ReceiverClosed> {
     let piece_bytes = chunk.unwrap_or(u64::MAX).min(u64::from(BLOCK_BYTES_MAX));
     let mut offset = 0;
     loop {
@@ -212,8 +221,12 @@ fn read_source<F: FnMut(Result<FilePiece, FileToBlockError>) -> Result<(), Recei
         if length == 0 && offset > 0 {
             return Ok(());
         }
-        if chunk.is_none() && length == piece_bytes && !is_at_end(&mut reader) {
-            return unnamed.fail(FileToBlockError::TooLong { name });
+        if chunk.is_none() && length == piece_bytes {
+            match reader.by_ref().take(1).read_to_end(&mut Vec::new()) {
+                Ok(0) => {}
+                Ok(_) => return unnamed.fail(FileToBlockError::TooLong { name }),
+                Err(source) => return unnamed.fail(FileToBlockError::Io { name, source }),
+            }
         }
         unnamed.add(name.clone(), offset, bytes)?;
         if is_stdin {
@@ -226,11 +239,6 @@ fn read_source<F: FnMut(Result<FilePiece, FileToBlockError>) -> Result<(), Recei
         }
         offset += length;
     }
-}
-
-fn is_at_end(reader: &mut dyn Read) -> bool {
-    // An error counts as the end of the file: the next read will meet the error again.
-    !matches!(reader.read(&mut [0]), Ok(1))
 }
 
 impl FileToBlockError {

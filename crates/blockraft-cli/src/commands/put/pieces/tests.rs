@@ -69,3 +69,32 @@ fn below_a_directory_links_to_files_are_followed_and_what_is_left_out_is_named()
         assert!(error.source_name().ends_with(name), "{error:?}");
     }
 }
+
+/// Fails once, and then reads as an empty file.
+struct FailingOnce(Option<io::ErrorKind>);
+
+impl Read for FailingOnce {
+    fn read(&mut self, _: &mut [u8]) -> io::Result<usize> {
+        self.0.take().map_or(Ok(0), |kind| Err(kind.into()))
+    }
+}
+
+#[test]
+fn a_failed_read_at_the_block_limit_does_not_split_an_oversized_file() {
+    for kind in [io::ErrorKind::Interrupted, io::ErrorKind::TimedOut] {
+        let reader = io::repeat(0).take(BLOCK_BYTES_MAX.into()).chain(FailingOnce(Some(kind))).chain(&b"rest"[..]);
+        let mut results = Vec::new();
+        let take = |piece: Result<FilePiece, _>| {
+            results.push(piece.map(|piece| piece.offset));
+            Ok(())
+        };
+        let mut unhashed = UnhashedPieces { hash: HashCode::Sha2_256, pieces: Vec::new(), bytes: 0, take };
+        assert!(read_pieces("file".to_owned(), reader, false, None, &mut unhashed).is_ok());
+        assert!(unhashed.name_all().is_ok());
+        match (kind, results.as_slice()) {
+            (io::ErrorKind::Interrupted, [Err(FileToBlockError::TooLong { .. })]) => {}
+            (io::ErrorKind::TimedOut, [Err(FileToBlockError::Io { .. })]) => {}
+            other => panic!("{other:?}"),
+        }
+    }
+}
