@@ -242,13 +242,13 @@ impl ClientAdmissionControl {
     fn try_admit(&self, address: IpAddr) -> Option<ConnectionPermit> {
         let mut connections = self.connections.lock();
         let total: usize = connections.values().sum();
-        let of_address = connections.entry(address).or_default();
+        let of_address = connections.get(&address).copied().unwrap_or(0);
         let free =
-            total < self.limits.client_connections_max && *of_address < self.limits.client_connections_per_address_max;
+            total < self.limits.client_connections_max && of_address < self.limits.client_connections_per_address_max;
         if !free {
             return None;
         }
-        *of_address += 1;
+        connections.insert(address, of_address + 1);
         Some(ConnectionPermit { connections: Arc::clone(&self.connections), address })
     }
 }
@@ -335,3 +335,20 @@ const PACE_BYTES: u64 = 32 << 10;
 
 /// Maximum number of requests that have been read and are waiting for `accept`.
 const REQUESTS_QUEUED_MAX: usize = 64;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_refused_client_leaves_no_record_of_its_address() {
+        let limits = QuicLimits { client_connections_max: 1, ..QuicLimits::default() };
+        let cluster = ClusterId::from_bytes([1; 16]);
+        let (admission, _listener) = ClientAdmissionControl::new(cluster, &limits, RevokedKeys::new());
+        let permit = admission.try_admit([127, 0, 0, 1].into());
+        assert!(permit.is_some());
+        assert!(admission.try_admit([127, 0, 0, 2].into()).is_none());
+        drop(permit);
+        assert_eq!(*admission.connections.lock(), BTreeMap::new());
+    }
+}
