@@ -366,14 +366,14 @@ impl Cli {
         let tried = took.len() + missed.len() + open.len();
         let all = all.len();
         println!(
-            "\nworlds caught {} of {tried}: median {median:.1} s, worst {worst:.1} s; {} more of {all} are for tests: \
+            "\nthe simulator caught {} of {tried}: median {median:.1} s, worst {worst:.1} s; {} more of {all} are for tests: \
              cargo xtask ci --only mutations",
             took.len(),
             all - tried
         );
         if !open.is_empty() {
             println!(
-                "this machine took too long for {SEEDS_ENOUGH} worlds with {}: give more --seconds",
+                "this machine took too long for {SEEDS_ENOUGH} runs with {}: give more --seconds",
                 open.join(", ")
             );
         }

@@ -41,7 +41,7 @@ fn payloads_come_before_entries_and_leave_after_them_whatever_happens() {
         all.puts_failed,
         all.snapshots_installed,
     ];
-    assert!(met.iter().all(|count| *count > 10), "the world is too quiet to prove anything: {all:?}");
+    assert!(met.iter().all(|count| *count > 10), "the simulation is too quiet to prove anything: {all:?}");
 }
 
 #[cfg(mutations)]

@@ -172,7 +172,7 @@ impl SimulatedCluster {
         let here = &mut self.nodes[node];
         here.boot = number;
         let identity = ProcessIdentity { node: here.id, incarnation: incarnation(here.id), boot: BootNonce(number) };
-        let mut exchange = PayloadExchange::new(identity, config).expect("the world's bounds fit together");
+        let mut exchange = PayloadExchange::new(identity, config).expect("the simulation's limits fit together");
         exchange.step(ExchangeInput::Membership { membership });
         let mut backlog = VecDeque::new();
         for (index, entry) in here.log.after(here.log.base) {
