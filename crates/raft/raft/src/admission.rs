@@ -96,61 +96,81 @@ impl WriteAdmissionControl {
         }
     }
 
+    /// Computes this member's part of the window: its share of the apply time, divided by the cost of a command.
     pub(crate) fn window(&self, pending: PendingCommands, now: Instant) -> WriteAdmissionWindow {
-        let used = pending.sent + self.ahead_commands;
-        let queued = pending.queued;
-        let is_behind = self.request_timeout.mul_f64(OWN_BACKLOG_MAX) < self.backlog.own_work();
-        let tried = self.tried(now);
-        let Some(own_cost) = self.estimator.cost() else {
-            let commands = BATCHES * tried;
-            let per_command = Duration::ZERO;
-            let is_closed = is_behind || pending.batches >= BATCHES;
-            return WriteAdmissionWindow {
-                commands,
-                used,
-                queued,
-                batches: BATCHES,
-                batch: tried,
-                calls_min: 1,
-                is_closed,
-                has_others: true,
-                per_command,
-            };
-        };
-        let ApplyCost { fixed, per_command } = own_cost.max(self.backlog.majority_cost());
+        let Some(own_cost) = self.estimator.cost() else { return self.unmeasured_window(pending, now) };
+        let cost = own_cost.max(self.backlog.majority_cost());
+        let ApplyCost { fixed, per_command } = cost;
         let equal_share = 1.0 / self.backlog.members() as f64;
         let share = self.estimator.own_share(equal_share, per_command, now);
-        let time = self.request_timeout.mul_f64(WINDOW * (EQUAL_PART * equal_share + (1.0 - EQUAL_PART) * share));
-        // A member that applies clearly faster than the majority must wait for the voters' backlog reports to learn
-        // what the majority has applied, so allow for that delay.
-        let is_ahead = own_cost.per_command.mul_f64(1.0 + COST_NOISE) < per_command;
-        let report_delay = if is_ahead { sample_interval(self.request_timeout) } else { Duration::ZERO };
-        // Decide how many batches to keep in flight. A second one keeps the group busy while the first is in transit,
-        // but costs another apply call. So use only one if the fixed cost of an apply call exceeds an eighth of a
-        // batch's time, and other members' batches fill the transit time or leave a gap that is shorter than that cost.
-        // The gap is compared with the majority's fixed cost, since one pause of this member can look like a fixed cost
-        // while its batches have similar sizes.
         let has_others = share < 0.5;
-        let others_work = self.request_timeout.mul_f64(WINDOW * self.estimator.others_share(per_command, now));
-        let is_gap_short = self.travel + report_delay < others_work + self.backlog.majority_cost().fixed;
-        let batches = if (has_others || is_gap_short) && time / 16 < fixed { 1 } else { BATCHES };
-        let time = if is_ahead { time + self.time_in_transit().mul_f64(share) } else { time };
-        let time = time.max(fixed.mul_f64(FIXED_COSTS_MIN * batches as f64));
+        let is_ahead = is_clearly_faster(own_cost, cost);
+
+        let shared_time = self.shared_time(share, equal_share);
+        let needs_second_batch = !has_others && !self.is_gap_short(own_cost, cost, now);
+        let batches = if needs_second_batch || is_second_batch_cheap(shared_time, fixed) { BATCHES } else { 1 };
+        let transit_time = if is_ahead { self.time_in_transit().mul_f64(share) } else { Duration::ZERO };
+        let time = at_least_fixed_costs(shared_time + transit_time, fixed, batches);
         let commands = (time.as_secs_f64() / per_command.as_secs_f64()).ceil().min(COMMANDS_MAX) as usize;
+
         let has_slot = pending.batches < batches || batches > 1 && self.has_further_slot(pending, now);
         WriteAdmissionWindow {
             commands,
-            used,
-            queued,
+            used: self.used(pending),
+            queued: pending.queued,
             batches,
-            batch: commands.div_ceil(batches).min(tried),
+            batch: commands.div_ceil(batches).min(self.batch_commands_max(now)),
             // Until the fixed cost of an apply call is known, let a batch take two client requests even if they exceed
             // its size limit: that cost can be estimated only from batches of different sizes.
             calls_min: if self.estimator.knows_fixed_cost() { 1 } else { 2 },
-            is_closed: is_behind || self.is_staggering || !has_slot,
+            is_closed: self.is_far_behind() || self.is_staggering || !has_slot,
             has_others,
             per_command,
         }
+    }
+
+    /// The window before any command has been applied: a few small batches, whose apply times give the first estimate.
+    fn unmeasured_window(&self, pending: PendingCommands, now: Instant) -> WriteAdmissionWindow {
+        let batch = self.batch_commands_max(now);
+        WriteAdmissionWindow {
+            commands: BATCHES * batch,
+            used: self.used(pending),
+            queued: pending.queued,
+            batches: BATCHES,
+            batch,
+            calls_min: 1,
+            is_closed: self.is_far_behind() || pending.batches >= BATCHES,
+            has_others: true,
+            per_command: Duration::ZERO,
+        }
+    }
+
+    /// The number of this member's commands that count against its window.
+    const fn used(&self, pending: PendingCommands) -> usize {
+        pending.sent + self.ahead_commands
+    }
+
+    /// Whether this member's own apply backlog is so long that it would compute the reply to a new command too late.
+    fn is_far_behind(&self) -> bool {
+        self.backlog.own_work() > self.request_timeout.mul_f64(OWN_BACKLOG_MAX)
+    }
+
+    /// This member's part of the window's apply time. Most of it follows `share`, the member's share of the recent
+    /// commands. The rest is the same for all members, so that one that has been idle can begin to write.
+    fn shared_time(&self, share: f64, equal_share: f64) -> Duration {
+        self.request_timeout.mul_f64(WINDOW * (EQUAL_PART * equal_share + (1.0 - EQUAL_PART) * share))
+    }
+
+    /// Whether the group would idle for less than the fixed cost of an apply call if this member had only one batch in
+    /// flight. The gap is that batch's transit time, less the work that other members supply meanwhile.
+    ///
+    /// The gap is compared with the majority's fixed cost, since one pause of this member can look like a fixed cost
+    /// while its batches have similar sizes.
+    fn is_gap_short(&self, own_cost: ApplyCost, cost: ApplyCost, now: Instant) -> bool {
+        let is_ahead = is_clearly_faster(own_cost, cost);
+        let report_delay = if is_ahead { sample_interval(self.request_timeout) } else { Duration::ZERO };
+        let others_work = self.request_timeout.mul_f64(WINDOW * self.estimator.others_share(cost.per_command, now));
+        self.travel + report_delay < others_work + self.backlog.majority_cost().fixed
     }
 
     /// The extra time for which a command counts against the admission window if this member applies faster than the
@@ -163,7 +183,7 @@ impl WriteAdmissionControl {
 
     /// The maximum number of commands in a batch. It grows with the number of recently applied commands, since without
     /// recent measurements, new commands may cost much more than estimated.
-    fn tried(&self, now: Instant) -> usize {
+    fn batch_commands_max(&self, now: Instant) -> usize {
         FIRST_COMMANDS_MAX.max((GROWTH_MAX * self.estimator.recent_commands(now)) as usize)
     }
 
@@ -172,7 +192,9 @@ impl WriteAdmissionControl {
     /// either.
     pub(crate) fn joined_commands_max(&self, now: Instant) -> usize {
         let time = self.request_timeout.mul_f64(WINDOW / BATCHES as f64);
-        self.estimator.cost().map_or(0, |cost| (time.div_duration_f64(cost.per_command) as usize).min(self.tried(now)))
+        self.estimator
+            .cost()
+            .map_or(0, |cost| (time.div_duration_f64(cost.per_command) as usize).min(self.batch_commands_max(now)))
     }
 
     /// Whether a batch may start beyond the usual number in flight. If latency is high, as at a distant member, extra
@@ -292,6 +314,23 @@ impl WriteAdmissionControl {
             self.ahead_commands -= commands;
         }
     }
+}
+
+/// Whether this member applies commands faster than the majority by more than the measurements' noise. Such a member
+/// learns only from the voters' backlog reports what the majority has applied, and so learns it late.
+fn is_clearly_faster(own_cost: ApplyCost, cost: ApplyCost) -> bool {
+    own_cost.per_command.mul_f64(1.0 + COST_NOISE) < cost.per_command
+}
+
+/// Whether a second batch in flight costs little. It keeps the group busy while the first is in transit, but needs
+/// another apply call. That is cheap if the call's `fixed` cost is at most an eighth of a batch's part of `time`.
+fn is_second_batch_cheap(time: Duration, fixed: Duration) -> bool {
+    fixed <= time / (8 * BATCHES as u32)
+}
+
+/// Extends `time` so that each batch may take longer than the `fixed` cost of its apply call.
+fn at_least_fixed_costs(time: Duration, fixed: Duration, batches: usize) -> Duration {
+    time.max(fixed.mul_f64(FIXED_COSTS_MIN * batches as f64))
 }
 
 impl WriteAdmissionWindow {
