@@ -69,8 +69,8 @@ fn serve(data_dir: &Path) -> Result<()> {
 
 #[tokio::main]
 async fn three_servers() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let formed = init::run(InitOptions { dir: folder.path().to_owned(), addresses: free_addresses(3) })?;
+    let dir = tempfile::tempdir()?;
+    let formed = init::run(InitOptions { dir: dir.path().to_owned(), addresses: free_addresses(3) })?;
     let start_all = || try_join_all(formed.members.iter().map(|member| start(&member.data_dir)));
     let blocks = [1, 2].map(|byte| Block::hash(HashCode::Sha2_256, vec![byte; 100_000]));
 

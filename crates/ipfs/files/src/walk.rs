@@ -268,7 +268,7 @@ impl<'a, A: BlockAccess + Clone + 'a> WalkDriver<'a, A> {
                     self.block_bytes = self.block_bytes.max(block.bytes().len());
                     self.walk.supply(block);
                 }
-                None => self.walk.lack(multihash),
+                None => self.walk.mark_missing(multihash),
             }
         }
         self.memory.resize(self.walk.memory_bytes());

@@ -30,7 +30,7 @@ use crate::dag::links::{LinksLimits, ReadLinksError, links};
 ///     for multihash in walk.wanted() {
 ///         match store.get(&multihash) {
 ///             Some(block) => walk.supply(block.clone()),
-///             None => walk.lack(multihash),
+///             None => walk.mark_missing(multihash),
 ///         }
 ///     }
 ///     while let Some(visit) = walk.next_visit()? {
@@ -222,7 +222,7 @@ impl DagWalk {
     }
 
     /// The blocks to fetch now, the most urgent first. No block is requested again until [`supply`](Self::supply) or
-    /// [`lack`](Self::lack) has been called for it.
+    /// [`mark_missing`](Self::mark_missing) has been called for it.
     pub fn wanted(&mut self) -> Vec<Multihash> {
         self.wanted_up_to(usize::MAX)
     }
@@ -260,7 +260,7 @@ impl DagWalk {
     }
 
     /// Reports that a wanted block is unavailable.
-    pub fn lack(&mut self, multihash: Multihash) {
+    pub fn mark_missing(&mut self, multihash: Multihash) {
         if let Some(request_state @ BlockRequestState::Awaited) = self.asked.get_mut(&multihash) {
             self.in_flight -= 1;
             *request_state = BlockRequestState::Lacking;

@@ -77,7 +77,7 @@ impl BatchReadMachine {
     }
 
     /// Reports that the bytes of a present block are gone: the block was deleted before they were read.
-    pub const fn lack(&mut self) {
+    pub const fn mark_missing(&mut self) {
         self.stage = BatchReadStage::Lacking;
     }
 

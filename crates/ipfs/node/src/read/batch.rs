@@ -164,7 +164,7 @@ impl ReadBatch {
     async fn end(self, purpose: PresenceCheckPurpose) -> Result<ReadResponse<Vec<bool>>, ReadError> {
         let Self { reader, names, consistency, mut machine, any_gone } = self;
         if any_gone.into_inner() {
-            machine.lack();
+            machine.mark_missing();
         }
         let step = machine.finish(reader.replica_view());
         if step != BatchReadStep::Stand {

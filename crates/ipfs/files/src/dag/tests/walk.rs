@@ -36,7 +36,7 @@ fn walk(store: &Store, roots: &[Cid], options: WalkOptions, schedule: &[usize]) 
             let multihash = outstanding.swap_remove(schedule.next().unwrap_or_default() % outstanding.len());
             match store.get(&multihash) {
                 Some(block) => walk.supply(block.clone()),
-                None => walk.lack(multihash),
+                None => walk.mark_missing(multihash),
             }
         }
         while let Some(visit) = walk.next_visit()? {
