@@ -70,6 +70,7 @@ const WITHOUT_IO: &[&str] = &[
     "crates/ipfs/files/src/dag",
     "crates/ipfs/node-core/src/payloads",
     "crates/raft/core/src",
+    "crates/raft/raft-blocks/src/tracker",
 ];
 
 /// The modules inside [`WITHOUT_IO`] that access files on behalf of adapters.
@@ -138,7 +139,12 @@ const BANS: &[Ban] = &[
     },
     Ban {
         begins: &[&["std", "collections", "HashMap"], &["std", "collections", "HashSet"]],
-        modules: &["crates/ipfs/catalog/src", "crates/ipfs/node-core/src/payloads", "crates/raft/core/src"],
+        modules: &[
+            "crates/ipfs/catalog/src",
+            "crates/ipfs/node-core/src/payloads",
+            "crates/raft/core/src",
+            "crates/raft/raft-blocks/src/tracker",
+        ],
         reason: "its iteration order differs between two runs and two replicas",
         instead: "use a BTreeMap or BTreeSet, or an IndexMap with a seed that is handed in",
     },

@@ -26,9 +26,8 @@ use crate::cid_blocks::{CidBackend, CidBlocks, key};
 use crate::cid_command::{CidCommand, RAW, check_hash_function};
 use crate::error::BlockError;
 use crate::fetch_protocol::BLOCK_BYTES_MAX;
-use crate::list::ListRules;
+use crate::list::{BlockList, ListRules};
 use crate::log_entries::{append, in_entries};
-use crate::recent_deletes::RecentDeletes;
 use crate::replica::BlockStoreReplica;
 use crate::rows::KeySet;
 use crate::threads::stopped;
@@ -58,7 +57,7 @@ struct BlockAdoptionGuard<'a, A: BlockApp> {
 
 /// The status that a block in the store has in the replicated list.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum BlockListStatus {
+pub(crate) enum BlockListStatus {
     New,
     /// No adoption is needed: the block was already put or adopted through `BlockNode`, or it was deleted.
     Settled,
@@ -149,7 +148,7 @@ impl<'a, A: BlockApp> BlockAdoptionGuard<'a, A> {
             let (mark, new) = self.unsettled(cids, start).await?;
             let present = self.present(new).await?;
             if present.iter().any(|(_, scope)| *scope == AdoptionScope::Multihash) {
-                check_multihash_support(self.replica()?.tracker.read().list().rules())?;
+                check_multihash_support(&self.replica()?.view().rules().rules)?;
             }
             let commands = present.iter().map(|(cid, scope)| match scope {
                 AdoptionScope::Cid => CidCommand::adopt(*cid, Some(mark)),
@@ -231,7 +230,7 @@ pub(crate) fn check_durable<S: CidStore>(blocks: &CidBlocks<S>) -> io::Result<()
 /// Returns the sequence number that the group's next block delete will get; 0 until the group has begun to record its
 /// recent deletes.
 fn mark<S: CidStore>(blocks: &CidBlocks<S>) -> u64 {
-    blocks.0.tracker.read().list().rules().recent_deletes.as_ref().map_or(0, RecentDeletes::mark)
+    blocks.0.view().rules().delete_mark
 }
 
 /// Fails if a member may still run release 0.7.0, which can't decode an adoption by multihash. There is no fallback:
@@ -243,12 +242,11 @@ pub(crate) fn check_multihash_support(rules: &ListRules) -> io::Result<()> {
 }
 
 fn list_status<S: CidStore>(blocks: &CidBlocks<S>, cid: &Cid, start: u64) -> io::Result<BlockListStatus> {
-    if blocks.is_inline(cid) {
-        return Ok(BlockListStatus::Settled);
-    }
+    if blocks.is_inline(cid) { Ok(BlockListStatus::Settled) } else { blocks.0.owner.adoption_status(cid, start) }
+}
+
+pub(crate) fn status_in_list(list: &BlockList, cid: &Cid, start: u64) -> io::Result<BlockListStatus> {
     let key = key(cid);
-    let tracker = blocks.0.tracker.read();
-    let list = tracker.list();
     let rules = list.rules();
     let related = list.related(&key)?;
     // Only a raw CID can be a candidate for adoption by multihash: a store that is keyed by multihash lists all its
@@ -282,15 +280,12 @@ fn check_present<S: CidStore>(
     if !found.map_err(|error| about(&cid, &error))? {
         // An absent file is no error if its block was deleted: the file may have been removed after the store's listing
         // returned it.
-        let tracker = replica.tracker.read();
-        let deletes = tracker.list().rules().recent_deletes.as_ref();
-        if list_status == BlockListStatus::HeldAsRaw || deletes.is_some_and(|deletes| deletes.has_since(0, &key(&cid)))
-        {
+        if list_status == BlockListStatus::HeldAsRaw || replica.view().was_recently_deleted(&key(&cid)) {
             return Ok(None);
         }
         return Err(invalid(format!("this member's store lacks block {cid}: adopt it at the member that has it")));
     }
-    let may_lack_codec = cid.codec() == RAW && !replica.tracker.read().list().rules().ignores_codecs;
+    let may_lack_codec = cid.codec() == RAW && !replica.view().rules().rules.ignores_codecs;
     if list_status == BlockListStatus::New && !may_lack_codec {
         return Ok(Some((cid, AdoptionScope::Cid)));
     }
@@ -307,19 +302,19 @@ fn check_present<S: CidStore>(
 /// Checks whether this member has every block that any member has. If so, returns the number of lost blocks, which no
 /// member has. Returns an error if a store failure prevents completion, and `None` while it is still in progress.
 fn completion<S: CidStore>(blocks: &CidBlocks<S>) -> Option<io::Result<usize>> {
-    let health = blocks.0.tracker.read().report().health;
+    let health = blocks.0.view().report().health;
     if health.is_complete() {
         return Some(Ok(health.lost as usize));
     }
     // Blocks are still missing. Fail if the store has a read error that no repair can fix; otherwise return `None`, so
     // that the caller keeps waiting.
-    let is_stuck = blocks.0.tracker.read().is_unrepairable();
+    let is_stuck = blocks.0.view().status().is_unrepairable;
     read_error(blocks).filter(|_| is_stuck).map(Err)
 }
 
 /// The store's last read error, if it concerns a block that this member still lacks.
 fn read_error<S: CidStore>(blocks: &CidBlocks<S>) -> Option<io::Error> {
-    let error = blocks.0.tracker.read().store_error().filter(|error| !is_refusal(error))?;
+    let error = blocks.0.view().store_error().filter(|error| !is_refusal(error))?;
     let text = format!("this member can't read a replicated block, so fix its store and repeat the call: {error}");
     Some(io::Error::new(error.kind(), text))
 }

@@ -16,6 +16,7 @@ use crate::database::DatabaseHandle;
 use crate::key::Key;
 use crate::replica::{BlockStoreReplica, needs_restart};
 use crate::rows::KeySet;
+use crate::tracker::facts::CopySet;
 
 /// The [`App`] that replicates a [`BlockStore`]. For a store that is keyed by CID, use [`CidBlocks`](crate::CidBlocks).
 ///
@@ -120,14 +121,11 @@ impl Blocks {
     pub fn untracked(&self, after: Option<Multihash>) -> io::Result<Page> {
         let list = async { self.0.store.list(after, LIST_LIMIT_MAX).await };
         let mut page = self.0.wait(list).map_err(|error| store_failed(&error))?;
-        let copies = self.0.tracker.read();
-        let is_tracked = |key: &Key| {
-            [KeySet::Listed, KeySet::Deleted]
-                .into_iter()
-                .any(|set| copies.list().rows.contains(set, key).unwrap_or(true))
-        };
+        let view = self.0.view();
+        let is_tracked =
+            |key: &Key| view.is_listed(key).unwrap_or(true) || view.is_in(CopySet::Deleted, key).unwrap_or(true);
         page.entries.retain(|listed| !is_tracked(&key(&listed.multihash)));
-        copies.list().rows.check().map(|()| page)
+        self.0.owner.list_failure.check().map(|()| page)
     }
 
     /// Deletes blocks from this member's store, and skips those that are replicated.

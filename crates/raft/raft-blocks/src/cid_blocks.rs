@@ -86,12 +86,12 @@ impl<S: CidStore> CidBlocks<S> {
     /// Whether the group [ignores codecs](crate::BlockNode::ignore_codecs).
     #[must_use]
     pub fn ignores_codecs(&self) -> bool {
-        self.0.tracker.read().list().rules().ignores_codecs
+        self.0.view().rules().rules.ignores_codecs
     }
 
     /// Whether the block's bytes are taken from the CID itself (an identity hash) instead of the store.
     pub(crate) fn is_inline(&self, cid: &Cid) -> bool {
-        cid.hash().code() == IDENTITY && self.0.tracker.read().list().rules().looks_up_multihashes()
+        cid.hash().code() == IDENTITY && self.0.view().rules().rules.looks_up_multihashes()
     }
 
     /// The number of replicated blocks.

@@ -9,16 +9,18 @@ use blockraft_raft::internal::BackgroundSync;
 use blockraft_raft::{Database, RequestTable};
 
 use crate::backend::BlockStoreBackend;
+use crate::owner::scans::PairSource;
+use crate::owner::{ListChange, SealMoment};
 use crate::replica::{BlockStoreReplica, needs_restart};
 use crate::rows::map::RowRange;
+use crate::rows::records::scan;
 
 pub(crate) struct DatabaseHandle<B: BlockStoreBackend>(pub(crate) Arc<BlockStoreReplica<B>>);
 
 impl<B: BlockStoreBackend> DatabaseHandle<B> {
     pub(crate) fn database(&mut self) -> Option<&mut dyn Database> {
         self.is_database.store(true, Ordering::Relaxed);
-        let has_table = self.tracker.read().list().rows.has_table();
-        if has_table { Some(self) } else { None }
+        if self.owner.has_table { Some(self) } else { None }
     }
 }
 
@@ -38,30 +40,28 @@ impl<B: BlockStoreBackend> Drop for DatabaseHandle<B> {
 
 impl<B: BlockStoreBackend> Database for DatabaseHandle<B> {
     fn position(&mut self) -> io::Result<Option<Vec<u8>>> {
-        let tracker = self.tracker.read();
-        let position = tracker.list().rows.position();
-        let has_entries = !tracker.list().rows.pairs(RowRange::Entries, &[], 1)?.pairs.is_empty();
-        if position.is_none() && (tracker.list().count() > 0 || has_entries) {
+        let position = self.view().position();
+        let has_entries = !self.owner.pairs(PairSource::Current(RowRange::Entries), &[], 1)?.pairs.is_empty();
+        if position.is_none() && (self.count() > 0 || has_entries) {
             return Err(io::Error::other(
                 "the block list belongs to another member: delete the list, and keep the store",
             ));
         }
-        Ok(position.map(<[u8]>::to_vec))
+        Ok(position)
     }
 
     fn commit(&mut self, position: &[u8]) -> io::Result<()> {
-        self.tracker.read().list().rows.check().map_err(needs_restart)?;
-        self.tracker.write().rows_mut().commit(position);
-        self.flush_if_due(false).map_err(needs_restart)
+        self.owner.change_list(ListChange::Commit(position)).map_err(needs_restart)?;
+        self.flush_if_due(SealMoment::BetweenTransactions).map_err(needs_restart)
     }
 
     fn sync(&mut self) -> io::Result<()> {
-        self.tracker.write().seal()?;
+        self.owner.change_list(ListChange::Seal)?;
         self.offload(BlockStoreReplica::flush)
     }
 
     fn background_sync(&mut self) -> Option<BackgroundSync> {
-        let sealed = self.tracker.write().seal();
+        let sealed = self.owner.change_list(ListChange::Seal);
         let replica = Arc::clone(&self.0);
         Some(Box::new(move || {
             sealed.and_then(|()| replica.offload(BlockStoreReplica::flush)).map(|()| true).map_err(needs_restart)
@@ -79,17 +79,13 @@ impl<B: BlockStoreBackend> Database for DatabaseHandle<B> {
 
 impl<B: BlockStoreBackend> RequestTable for DatabaseHandle<B> {
     fn load(&mut self) -> io::Result<Vec<(u64, Vec<u8>)>> {
-        let records = self.tracker.read().list().rows.all_pairs(RowRange::Requests)?;
+        let page = |first: &[u8], limit| self.owner.pairs(PairSource::Current(RowRange::Requests), first, limit);
+        let records = scan(Vec::new(), page).collect::<io::Result<Vec<_>>>()?;
         let numbered = |(number, record): (Vec<u8>, _)| Some((u64::from_be_bytes(number.try_into().ok()?), record));
         Ok(records.into_iter().filter_map(numbered).collect())
     }
 
     fn store(&mut self, key: u64, record: Option<&[u8]>) -> io::Result<()> {
-        let mut tracker = self.tracker.write();
-        let rows = tracker.rows_mut();
-        rows.begin_change();
-        let Some(record) = record else { return rows.remove(RowRange::Requests, &key.to_be_bytes()) };
-        rows.insert(RowRange::Requests, &key.to_be_bytes(), record.to_vec());
-        Ok(())
+        self.owner.change_list(ListChange::SetRequest(&key.to_be_bytes(), record.map(<[u8]>::to_vec)))
     }
 }

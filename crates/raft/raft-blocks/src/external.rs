@@ -2,7 +2,7 @@
 
 use core::sync::atomic::Ordering;
 use std::io;
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, Weak};
 
 use blockraft_raft::{
     BlockRepairer, EncodedCommand, ExternalCommands, ExternalStore, NewMemberInfo, OriginalCommand, Peers, Snapshot,
@@ -12,20 +12,22 @@ use bytes::Bytes;
 
 use crate::backend::BlockStoreBackend;
 use crate::replica::{BlockStoreReplica, needs_restart};
+use crate::rows::TableFailure;
 use crate::rows::space::TableSpaceGauge;
 use crate::task::{StoreTask, finish};
+use crate::tracker::event::Event;
 use crate::volume;
 
 pub(crate) struct ExternalBlocks<B: BlockStoreBackend> {
     replica: Weak<BlockStoreReplica<B>>,
-    list_failure: Arc<OnceLock<blockraft_raft::Error>>,
+    list_failure: Arc<TableFailure>,
     gauge: Arc<TableSpaceGauge>,
 }
 
 impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     pub(crate) fn external(self: &Arc<Self>) -> Arc<ExternalBlocks<B>> {
-        let list_failure = Arc::clone(&self.tracker.read().list().rows.failure);
-        let gauge = Arc::clone(&self.tracker.read().list().rows.gauge);
+        let list_failure = Arc::clone(&self.owner.list_failure);
+        let gauge = Arc::clone(&self.owner.gauge);
         Arc::new(ExternalBlocks { replica: Arc::downgrade(self), list_failure, gauge })
     }
 
@@ -52,7 +54,7 @@ impl<B: BlockStoreBackend> ExternalStore for ExternalBlocks<B> {
 
     fn run(&self, peers: Arc<Peers>) -> StoreFuture<io::Error> {
         let task = self.replica().and_then(|replica| {
-            if replica.tracker.read().list().rows.has_table() && !replica.is_database.load(Ordering::Relaxed) {
+            if replica.owner.has_table && !replica.is_database.load(Ordering::Relaxed) {
                 return Err(io::Error::other(
                     "an `App` can't keep state of its own beside `CidBlocks::on_disk`: use `CidBlocks::with_state`, or \
                      forward `database` if the wrapper has no state",
@@ -78,7 +80,7 @@ impl<B: BlockStoreBackend> ExternalStore for ExternalBlocks<B> {
     }
 
     fn report(&self) -> StoreReport {
-        let mut report = self.replica().map(|replica| replica.tracker.read().report()).unwrap_or_default();
+        let mut report = self.replica().map(|replica| replica.view().report()).unwrap_or_default();
         if self.gauge.is_full() {
             report.health.is_full = true;
             report.error.get_or_insert_with(|| "the volume of the block list is nearly full".to_owned());
@@ -92,13 +94,13 @@ impl<B: BlockStoreBackend> ExternalStore for ExternalBlocks<B> {
 
     fn recheck_lost(&self) {
         if let Ok(replica) = self.replica() {
-            replica.tracker.write().begin_inquiry();
+            replica.owner.tell(Event::InquiryRequested);
             replica.wake.notify_one();
         }
     }
 
     fn is_readable(&self) -> bool {
-        self.list_failure.get().is_none()
+        !self.list_failure.has_failed()
     }
 
     fn snapshot_for(&self, purpose: SnapshotPurpose) -> Option<Snapshot> {

@@ -13,15 +13,22 @@ use bytes::Bytes;
 use tokio::time::Instant;
 use tracing::warn;
 
-use crate::backend::{BlockStoreBackend, is_refusal};
+use crate::backend::BlockStoreBackend;
 use crate::key::{Key, Raw};
+use crate::owner::{SealMoment, sized};
 use crate::replica::BlockStoreReplica;
-use crate::tracker::{BlockAbsenceVerdict, REPAIR_KEYS_MAX};
+use crate::tracker::effect::Action;
+use crate::tracker::event::{Event, ReadPurpose, ReadResult, WriteRequest};
+use crate::tracker::facts::BlockAbsenceVerdict;
+use crate::tracker::queue::REPAIR_KEYS_MAX;
+use crate::work::WriteOutcome;
 
 /// The result of a read of this member's own copy.
 pub(crate) enum LocalBlockRead<Block> {
     Block(Block),
     Nothing(BlockAbsenceVerdict),
+    /// The copy was intact, but its file may have been deleted since.
+    Outdated,
     /// The store didn't respond in time.
     Hanging,
 }
@@ -60,11 +67,13 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         let mut bytes = 0;
         for key in postcard::from_bytes::<Vec<Key>>(request).unwrap_or_default().iter().take(REPAIR_KEYS_MAX) {
             let mut block = None;
-            match self.find(key) {
+            match self.find(key, ReadPurpose::Serve).unwrap_or(LocalBlockRead::Nothing(BlockAbsenceVerdict::Unknown)) {
                 LocalBlockRead::Block(found) => block = Some(B::bytes(&found).clone()),
                 LocalBlockRead::Nothing(BlockAbsenceVerdict::Confirmed) => denied.push(blocks.len()),
                 LocalBlockRead::Nothing(BlockAbsenceVerdict::Unconfirmed) => unconfirmed.push(blocks.len()),
-                LocalBlockRead::Nothing(BlockAbsenceVerdict::Unknown) | LocalBlockRead::Hanging => {}
+                LocalBlockRead::Nothing(BlockAbsenceVerdict::Unknown)
+                | LocalBlockRead::Outdated
+                | LocalBlockRead::Hanging => {}
             }
             let length = block.as_ref().map_or(0, Bytes::len);
             if length > BLOCK_BYTES_MAX {
@@ -90,21 +99,31 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     }
 
     /// Reads and verifies this member's copy of a block. If there is none, the result says how certain that absence is.
-    pub(crate) fn find(&self, key: &Key) -> LocalBlockRead<B::Block> {
-        let mark = self.tracker.read().read_mark();
-        match self.wait_for_read(self.lookup(key)) {
-            Some(Ok(Some(block))) => LocalBlockRead::Block(block),
-            Some(Ok(None)) => {
-                let absence = self.tracker.read().absence(key, mark);
-                let is_doubtful = absence == BlockAbsenceVerdict::Confirmed && !self.still_has_label();
-                LocalBlockRead::Nothing(if is_doubtful { BlockAbsenceVerdict::Unknown } else { absence })
-            }
-            Some(Err(_)) => LocalBlockRead::Nothing(BlockAbsenceVerdict::Unknown),
+    pub(crate) fn find(&self, key: &Key, purpose: ReadPurpose) -> io::Result<LocalBlockRead<B::Block>> {
+        let Some(Action::Read(ticket)) = self.owner.handle(Event::ReadRequested(purpose))? else {
+            return Ok(LocalBlockRead::Nothing(BlockAbsenceVerdict::Unknown));
+        };
+        let found = self.wait_for_read(self.lookup(key));
+        let result = match found {
+            Some(Ok(Some(_))) => ReadResult::Intact,
+            Some(Ok(None)) => ReadResult::Absent,
+            Some(Err(_)) => ReadResult::Failed,
             None => {
                 self.note_hanging_read(key);
-                LocalBlockRead::Hanging
+                ReadResult::Failed
             }
+        };
+        let action = self.owner.handle(Event::ReadEnded { ticket, key: key.clone(), result })?;
+        if let Some(Action::Deny(absence)) = action {
+            let is_doubtful = absence == BlockAbsenceVerdict::Confirmed && !self.still_has_label();
+            return Ok(LocalBlockRead::Nothing(if is_doubtful { BlockAbsenceVerdict::Unknown } else { absence }));
         }
+        Ok(match found {
+            Some(Ok(Some(_))) if matches!(action, Some(Action::ReadAgain)) => LocalBlockRead::Outdated,
+            Some(Ok(Some(block))) => LocalBlockRead::Block(block),
+            Some(Ok(None) | Err(_)) => LocalBlockRead::Nothing(BlockAbsenceVerdict::Unknown),
+            None => LocalBlockRead::Hanging,
+        })
     }
 
     pub(crate) fn read_response(&self, keys: &[Key], response: &Bytes) -> FetchResponse<B::Block> {
@@ -130,50 +149,22 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
 
     /// Stores the intact blocks of a response.
     pub(crate) fn store_response(&self, keys: &[Key], response: &Bytes) -> io::Result<FetchOutcome> {
-        let FetchResponse { covered, mut blocks, absences } = self.read_response(keys, response);
+        let FetchResponse { covered, blocks, absences } = self.read_response(keys, response);
         let mut outcome = FetchOutcome { covered, absences, ..FetchOutcome::default() };
         if blocks.is_empty() {
             return Ok(outcome);
         }
-        let _writing = self.writes.lock();
-        // Store only the blocks that are still missing, so that a block deleted during the fetch isn't written back.
-        blocks.retain(|(key, _)| self.tracker.read().is_missing(key).unwrap_or(false));
-        if !self.tracker.read().may_store_fetched() {
-            for (key, block) in blocks {
-                let waiters = self.tracker.write().fetched_early(&key);
-                waiters.into_iter().for_each(|waiter| waiter(B::bytes(&block).clone()));
-                outcome.unstored.push(key);
+        let blocks = blocks.into_iter().map(|(key, block)| (key, sized::<B>(block))).collect();
+        match self.change_store(WriteRequest::Fetched(blocks))? {
+            WriteOutcome::Nothing => return Ok(outcome),
+            WriteOutcome::Postponed(unstored) => return Ok(FetchOutcome { unstored, ..outcome }),
+            WriteOutcome::Done { fetched, unreadable } => {
+                outcome.stored = fetched;
+                outcome.unstored = unreadable;
             }
-            return Ok(outcome);
+            WriteOutcome::NoSpace { .. } => outcome.is_store_full = true,
         }
-        let (keys, blocks): (Vec<Key>, Vec<B::Block>) = blocks.into_iter().unzip();
-        if keys.is_empty() {
-            return Ok(outcome);
-        }
-        let stored = match self.write(self.store.put_fetched(&blocks), true) {
-            Err(error) if !is_refusal(&error) => return Err(error),
-            stored => stored,
-        };
-        let mut tracker = self.tracker.write();
-        if let Err(error) = &stored {
-            outcome.is_store_full = true;
-            if !tracker.report().health.is_full {
-                warn!(%error, "block_store_full");
-            }
-        }
-        for (index, (key, block)) in keys.into_iter().zip(blocks).enumerate() {
-            let Some(error) = stored.as_ref().map_or_else(Some, |unreadable| unreadable.get(&index)) else {
-                tracker.fetched(&key, &block)?;
-                outcome.stored += 1;
-                continue;
-            };
-            tracker
-                .fetched_but_not_stored(&key, error)?
-                .into_iter()
-                .for_each(|waiter| waiter(B::bytes(&block).clone()));
-            outcome.unstored.extend(stored.is_ok().then_some(key));
-        }
-        tracker.limit_rows(false).map(|()| outcome)
+        self.owner.limit_rows(SealMoment::BetweenTransactions).map(|_| outcome)
     }
 }
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// The bytes of a block's multihash or CID. A `Key` takes 40 bytes of memory, whereas a `Cid` takes 96, and needs no
 /// allocation for the usual CIDs with a 32-byte digest.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Key {
     Short { length: u8, bytes: [u8; SHORT_BYTES_MAX] },
     Long(Box<[u8]>),

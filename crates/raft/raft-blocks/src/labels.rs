@@ -9,9 +9,12 @@ use tracing::{info, warn};
 
 use crate::backend::{BlockStoreBackend, is_refusal, parse_all};
 use crate::key::Key;
+use crate::ownership_record::{OwnershipRecord, group_of, is_taken_over};
 use crate::replica::BlockStoreReplica;
 use crate::rows::KeySet;
-use crate::tracker::{OwnershipRecord, group_of, is_taken_over};
+use crate::tracker::event::Event;
+use crate::tracker::facts::MemberFacts;
+use crate::tracker::state::ownership::StoreOwnershipVerdict;
 
 impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// Returns the reason, if any, why a member with empty Raft storage must not use this store. Writes nothing.
@@ -53,15 +56,18 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         });
         let has_own_label = record.label == label && !record.has_run_unrecognised && foreign.is_none();
         let has_outdated_mark = label.as_deref().is_some_and(|label| is_taken_over(label) != member.takes_over_store);
-        self.tracker.write().attach(&member, record, label.as_deref());
+        let has_other_label = record.label != label;
+        let facts =
+            MemberFacts { saves_blocks: member.saves_blocks, max_log_bytes: member.max_log_bytes, record, label };
+        self.owner.handle(Event::Attached(facts))?;
         self.member.set(member).map_err(|_| io::Error::other("the block store is already attached to a member"))?;
         if is_new || has_own_label && has_outdated_mark {
             return self.claim();
         }
-        if self.tracker.read().is_unrecognised() {
+        if self.view().status().ownership == StoreOwnershipVerdict::Unrecognised {
             warn!("block_store_not_recognised");
             self.change_record(OwnershipRecord::note_unrecognised_store)?;
-        } else if self.tracker.read().record().label != label {
+        } else if has_other_label {
             // The store's label isn't the recorded one. This member can still use the store, since its snapshots
             // contain the blocks. But the store's other files may belong to someone else, so protect them from
             // `delete_untracked`.
@@ -82,7 +88,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// Decides whether the store is the member's own, for calls that need that verdict before the background task has
     /// reached it.
     pub(crate) fn identify_if_undecided(&self) -> io::Result<()> {
-        let is_undecided = self.tracker.read().is_undecided();
+        let is_undecided = self.view().status().ownership == StoreOwnershipVerdict::Undecided;
         if is_undecided { self.identify() } else { Ok(()) }
     }
 
@@ -90,13 +96,13 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// should have. If it isn't expected to have any, the blocks recorded as missing are sampled instead: they may have
     /// been fetched or adopted since the state was saved.
     pub(crate) fn identify(&self) -> io::Result<()> {
-        let is_expected = |key: &Key| self.tracker.read().expects_file(key).unwrap_or(true);
+        let is_expected = |key: &Key| self.view().expects_file(key).unwrap_or(true);
         // Exclude inline CIDs from the sample: even an empty store may report them as present, since they contain their
         // own bytes.
         let keys = |set| self.keys(set, None).filter(|key| !key.as_ref().is_ok_and(Key::is_inline));
         let expected = keys(KeySet::Listed).filter(|key| key.as_ref().map_or(true, is_expected));
         let mut sample = expected.take(SAMPLE_BLOCKS).collect::<io::Result<Vec<Key>>>()?;
-        if sample.is_empty() && !self.tracker.read().record().is_joining {
+        if sample.is_empty() && !self.view().record().is_joining {
             sample = keys(KeySet::Missing).take(SAMPLE_BLOCKS).collect::<io::Result<_>>()?;
         }
         let found = self.wait(self.store.has_many(&parse_all::<B>(&sample)?));
@@ -117,7 +123,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         // Return false if the `recording` lock is taken: another thread may be rewriting the label, so it can't be
         // confirmed now.
         let Some(recording) = self.recording.try_read() else { return false };
-        let Some(expected) = self.tracker.read().expected_label() else { return true };
+        let expected = self.view().record().label.filter(|_| self.view().status().relies_on_label);
+        let Some(expected) = expected else { return true };
         let Some(Ok(label)) = self.wait_for_read(self.store.owner()) else { return false };
         drop(recording);
         if label == Some(expected) {
@@ -130,7 +137,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     fn disown(&self) -> io::Result<()> {
         warn!("block_store_not_recognised");
         self.change_record(OwnershipRecord::note_unrecognised_store)?;
-        self.tracker.write().found_replaced();
+        self.owner.handle(Event::StoreReplaced)?;
         self.wake.notify_one();
         Ok(())
     }
@@ -141,7 +148,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         let _writing = self.writes.lock();
         let _recording = self.recording.write();
         let Some(member) = self.member.get() else { return Ok(()) };
-        let mut record = self.tracker.read().record().clone();
+        let mut record = self.view().record();
         if self.is_durable {
             // Set the label through `write`, so that a failure also fails all later writes: the store may be reporting
             // an earlier failed sync, which means lost data.
@@ -154,17 +161,17 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         record.claims += u64::from(record.label.is_some());
         record.has_run_unrecognised = false;
         self.save_record(record)?;
-        if self.tracker.read().is_unrecognised() {
+        if self.view().status().ownership == StoreOwnershipVerdict::Unrecognised {
             info!("block_store_accepted");
         }
-        self.tracker.write().claimed();
+        self.owner.handle(Event::StoreClaimed)?;
         self.wake.notify_one();
         Ok(())
     }
 
     pub(crate) fn change_record(&self, change: impl FnOnce(&mut OwnershipRecord)) -> io::Result<()> {
         let _recording = self.recording.write();
-        let mut record = self.tracker.read().record().clone();
+        let mut record = self.view().record();
         change(&mut record);
         self.save_record(record)
     }
@@ -172,12 +179,11 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     fn save_record(&self, record: OwnershipRecord) -> io::Result<()> {
         if let Some(member) = self.member.get() {
             let is_first = member.saved_record.as_ref().is_some_and(Vec::is_empty);
-            if is_first || *self.tracker.read().record() != record {
+            if is_first || self.view().record() != record {
                 member.record.save(&record.encode()?)?;
             }
         }
-        self.tracker.write().recorded(record);
-        Ok(())
+        self.owner.handle(Event::RecordSaved(record)).map(drop)
     }
 }
 

@@ -25,7 +25,8 @@
 //!
 //! The replicated state is the *list* of blocks. A block stays listed while [`BlockNode`] or a [`StateLogic`] has a
 //! [hold](BlockNode#holds) on it. A member *saves* that state from time to time, and compacts its log up to there.
-//! The block tracker, a state machine without I/O, tracks the member's own copy of each block:
+//! The block tracker, a state machine without I/O, tracks the member's own copy of each block. `tracker/copies.rs` has one
+//! transition into each state:
 //!
 //! | state | listed | meaning | what makes it durable | next |
 //! |---|---|---|---|---|
@@ -40,7 +41,7 @@
 //! or the caller has given such files up. Until then, a catch-up also leaves the files of puts that its list lacks. A put makes a
 //! file with the same bytes a tracked one, so a later delete of that block erases it.
 //!
-//! **A file is deleted** in three cases only:
+//! **A file is deleted** in three cases only, each through a `StoreWrite` of the tracker:
 //!
 //! - Its block is deleted, or passed to `delete_untracked`, and no CID with its multihash is in the list, in the saved state, or in
 //!   a snapshot that is being written. After a start, a deleted block also waits until the member has caught up. A member saves
@@ -50,7 +51,7 @@
 //! - It can't be read, and a pending block replaces it. That block stays durable until the new copy is flushed.
 //!
 //! **A member is complete** when it has joined, has checked its store since the start, no block is repaired, every missing block is lost, and
-//! no pending block waits for space.
+//! no pending block waits for space. `BlockTracker::blocks_until_complete` decides that.
 //!
 //! **A store is recognised** if it has the label that the member last gave it, or, for a store without labels, any of
 //! the first 64 blocks that it should have. The member checks that at its start, and reads the label again before it denies a
@@ -79,6 +80,13 @@
 //! 5. **A block is lost only if every member lists it and has no copy.** A member that is down, still replays its log, gets a read
 //!    error or has an unrecognised store denies nothing. Each check of rule 3 or 4 makes the members ask for lost blocks again.
 //! 6. **An adoption undoes no delete.** It skips blocks in the state *deleted*, and is void for a block that was deleted after it checked the store.
+//!
+//! | invariant | checked in |
+//! |---|---|
+//! | 1, 3 and 4 | `until_complete` in `blockraft-raft`, from each member's `blocks_until_complete`; Raft commits the puts |
+//! | 2 | `BlockTracker::keep_unstored_blocks`; `flush_pending` for a list in memory |
+//! | 5 | `BlockTracker::conclude`, from each member's `BlockTracker::end_read` |
+//! | 6 | `OwnerTurn::is_void`, after `status_in_list` has skipped deleted blocks |
 //!
 //! Rules 3 and 4 use fresh reports from members that have applied all entries committed before the call. Later puts reach a
 //! majority of the old voters by rule 1. A new voter that misses them and needs another snapshot has fewer copies until it has
@@ -124,6 +132,8 @@ mod key;
 mod labels;
 mod list;
 mod log_entries;
+mod owner;
+mod ownership_record;
 mod parking;
 mod reads;
 mod recent_deletes;

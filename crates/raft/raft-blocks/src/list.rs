@@ -2,6 +2,7 @@
 //!
 //! A store has no transactions, so its own listing can't serve as the state.
 
+pub(crate) mod edits;
 mod entries;
 pub(crate) mod holders;
 
@@ -30,7 +31,15 @@ pub(crate) struct BlockList {
     has_had_holds: bool,
     /// The frozen views of the list that snapshots are reading, by view number.
     views: BTreeMap<u64, BlockListView>,
-    next_view: u64,
+    newest_view: u64,
+}
+
+/// What a snapshot reads through a frozen view.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ViewContent {
+    Keys,
+    /// The files of the view's blocks must stay in the store.
+    KeysAndBlocks,
 }
 
 struct BlockListView {
@@ -62,6 +71,11 @@ impl ListRules {
         self.ignores_codecs || self.has_adopted_multihashes()
     }
 
+    /// A cheap copy, for rules that don't depend on the recent deletes.
+    pub(crate) const fn without_deletes(&self) -> Self {
+        Self { ignores_codecs: self.ignores_codecs, recent_deletes: None, holds: self.holds }
+    }
+
     fn encode(&self) -> io::Result<Vec<u8>> {
         let row = match self.holds {
             Some(holds) => postcard::to_vec(&(RULES_WITH_HOLDS, self, holds)),
@@ -90,7 +104,7 @@ impl BlockList {
             has_had_entries: false,
             has_had_holds: false,
             views: BTreeMap::new(),
-            next_view: 0,
+            newest_view: 0,
         }
     }
 
@@ -115,11 +129,6 @@ impl BlockList {
 
     pub(crate) const fn rules(&self) -> &ListRules {
         &self.rules
-    }
-
-    pub(crate) const fn rules_mut(&mut self) -> &mut ListRules {
-        self.has_unsealed_rules = true;
-        &mut self.rules
     }
 
     pub(crate) fn count(&self) -> u64 {
@@ -168,26 +177,6 @@ impl BlockList {
         Ok(false)
     }
 
-    /// Adds `key` to the block list, which must not contain it yet.
-    pub(crate) fn insert(&mut self, key: &Key) -> io::Result<()> {
-        self.toggle(key, true)
-    }
-
-    /// Removes `key` from the block list, which must contain it.
-    pub(crate) fn remove(&mut self, key: &Key) -> io::Result<()> {
-        self.toggle(key, false)
-    }
-
-    fn toggle(&mut self, key: &Key, is_listed: bool) -> io::Result<()> {
-        for view in self.views.keys().copied().map(KeySet::Toggled) {
-            let was_toggled = self.rows.contains(view, key)?;
-            self.rows.change(view, key.clone(), !was_toggled);
-        }
-        self.rows.change(KeySet::Listed, key.clone(), is_listed);
-        self.note_prefix(key);
-        Ok(())
-    }
-
     pub(crate) fn note_prefix(&mut self, key: &Key) {
         let prefix = key.split().0;
         if !self.prefixes.contains(prefix) {
@@ -195,27 +184,14 @@ impl BlockList {
         }
     }
 
-    /// Creates a frozen view of the current list without copying it, and returns the view's number.
-    pub(crate) fn freeze(&mut self, needs_blocks: bool) -> u64 {
-        self.next_view += 1;
-        self.views.insert(
-            self.next_view,
-            BlockListView { needs_blocks, has_replaced_entries: false, has_replaced_holds: false },
-        );
-        self.next_view
+    /// The number of the view that was frozen last.
+    pub(crate) const fn newest_view(&self) -> u64 {
+        self.newest_view
     }
 
-    /// Drops a frozen view. Returns whether the view kept deleted blocks from being removed from the store.
-    pub(crate) fn release(&mut self, view: u64) -> bool {
-        self.rows.drop_set(KeySet::Toggled(view));
-        let Some(released) = self.views.remove(&view) else { return false };
-        if released.has_replaced_entries {
-            self.rows.drop_map(RowRange::Replaced(view));
-        }
-        if released.has_replaced_holds {
-            self.rows.drop_map(RowRange::ReplacedHolds(view));
-        }
-        released.needs_blocks
+    /// Whether a frozen view keeps deleted blocks from being removed from the store.
+    pub(crate) fn view_needs_blocks(&self, number: u64) -> bool {
+        self.views.get(&number).is_some_and(|frozen| frozen.needs_blocks)
     }
 
     pub(crate) fn frozen_page(&self, view: u64, after: Option<&Key>, limit: usize) -> io::Result<KeyPage> {
@@ -227,17 +203,6 @@ impl BlockList {
             keys: keys.into_iter().take_while(|key| next.as_ref().is_none_or(|next| key <= next)).collect(),
             next,
         })
-    }
-
-    /// Seals the buffered changes to the list, so that the next flush writes them to the table. Has no effect on a list
-    /// in memory.
-    pub(crate) fn seal(&mut self) -> io::Result<()> {
-        if self.rows.has_table() && core::mem::take(&mut self.has_unsealed_rules) {
-            let rules = self.rules.encode()?;
-            self.rows.insert(RowRange::Rules, &[], rules);
-        }
-        self.rows.seal(self.has_had_entries || self.rules != ListRules::default());
-        Ok(())
     }
 }
 

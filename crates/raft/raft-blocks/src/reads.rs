@@ -12,18 +12,22 @@ use tokio::time::timeout;
 
 use crate::backend::{BlockStoreBackend, block_of, damaged, parse_all};
 use crate::key::Key;
+use crate::owner::{RepairWaiter, fault_of};
 use crate::replica::BlockStoreReplica;
-use crate::tracker::{BlockTracker, REPAIR_KEYS_MAX, RepairWaiter};
+use crate::tracker::event::{CopySource, Event};
+use crate::tracker::facts::CopySet;
+use crate::tracker::queue::REPAIR_KEYS_MAX;
+use crate::tracker::state::ownership::StoreOwnershipVerdict;
 
 impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// Reads and verifies this member's copy. A listed block without an intact copy is queued for repair.
     pub(crate) async fn lookup(&self, key: &Key) -> io::Result<Option<B::Block>> {
-        if let Some(block) = self.tracker.read().pending_block(key) {
+        if let Some(block) = self.view().pending_block(key) {
             return Ok(Some(block));
         }
         let found = self.store.get(B::parse(key)?).await;
         if !matches!(found, Ok(Some(_))) {
-            self.tracker.write().not_read(key, found.as_ref().err())?;
+            self.owner.handle(Event::NotRead(vec![key.clone()], found.as_ref().err().map(fault_of)))?;
             self.wake.notify_one();
         }
         found
@@ -43,7 +47,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// Records a read that timed out. A copy that can't be read in time counts as missing.
     pub(crate) fn note_hanging_read(&self, key: &Key) -> io::Error {
         let error = io::Error::new(io::ErrorKind::TimedOut, "the block store doesn't respond");
-        let _the_list_reports_its_own_failure = self.tracker.write().not_read(key, Some(&error));
+        self.owner.tell(Event::NotRead(vec![key.clone()], Some(fault_of(&error))));
         self.wake.notify_one();
         error
     }
@@ -52,22 +56,22 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     pub(crate) fn find_missing(&self, keys: &[Key]) -> io::Result<()> {
         // Skip blocks that are still waiting to be written: the store isn't expected to have them yet, and they leave
         // that queue only after it does.
-        let keys = Vec::from_iter(keys.iter().filter(|key| self.tracker.read().pending_block(key).is_none()).cloned());
+        let keys = Vec::from_iter(keys.iter().filter(|key| self.view().pending_block(key).is_none()).cloned());
         let ids = parse_all::<B>(&keys)?;
         // If `has_many` fails or hangs, treat all blocks as absent. The repair then checks each one by reading it.
         let stored = self.wait_for_read(self.store.has_many(&ids)).and_then(Result::ok);
         let stored = stored.unwrap_or_else(|| vec![false; keys.len()]);
-        let mut absent = keys.iter().zip(stored).filter(|(_, is_stored)| !is_stored);
-        // Queue all absent blocks under one lock, so that the background task repairs them as one batch.
-        let mut tracker = self.tracker.write();
+        let absent = keys.into_iter().zip(stored).filter_map(|(key, is_stored)| (!is_stored).then_some(key));
+        // Report all absent blocks in one event, so that the background task repairs them as one batch.
+        self.owner.handle(Event::NotRead(absent.collect(), None))?;
         self.wake.notify_one();
-        absent.try_for_each(|(key, _)| tracker.not_read(key, None))
+        Ok(())
     }
 
     /// Reads a block if it is in the replicated list now, waiting for a peer's copy if necessary. If the local store
     /// hangs, that delays the call by the request timeout at most.
     pub(crate) fn fetch(self: &Arc<Self>, key: &Key) -> impl Future<Output = io::Result<Option<B::Block>>> + use<B> {
-        let listed = self.tracker.read().list().find(key);
+        let listed = self.view().find(key);
         let read = listed.map(|listed| listed.map(|key| self.read_until_closed(|replica| replica.fetch_listed(key))));
         async move {
             let Some(read) = read? else { return Ok(None) };
@@ -124,7 +128,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         tokio::select! {
             biased;
             result = own => result,
-            Ok(bytes) = self.enqueue(key, BlockTracker::await_relay) => block_of::<B>(key, bytes),
+            Ok(bytes) = self.enqueue(key, CopySource::Relay) => block_of::<B>(key, bytes),
         }
     }
 
@@ -133,13 +137,13 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     async fn recover(&self, key: &Key, mut result: io::Result<B::Block>) -> io::Result<Option<B::Block>> {
         for _ in 0..REPAIRS_MAX {
             let Err(error) = result else { break };
-            if !self.tracker.read().list().has(key)? {
+            if !self.view().is_listed(key)? {
                 return Ok(None);
             }
-            if let Ok(bytes) = self.enqueue(key, BlockTracker::await_repair).await {
+            if let Ok(bytes) = self.enqueue(key, CopySource::Repair).await {
                 return block_of::<B>(key, bytes).map(Some);
             }
-            if self.tracker.read().is_missing(key)? {
+            if self.view().is_in(CopySet::Missing, key)? {
                 return Err(self.explain(key, error));
             }
             result = self.read(key).await;
@@ -147,16 +151,20 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         result.map(Some)
     }
 
-    fn enqueue(&self, key: &Key, wait: fn(&mut BlockTracker<B>, &Key, RepairWaiter)) -> oneshot::Receiver<Bytes> {
+    fn enqueue(&self, key: &Key, source: CopySource) -> oneshot::Receiver<Bytes> {
         let (sender, ended) = oneshot::channel();
-        wait(&mut self.tracker.write(), key, Box::new(|block| drop(sender.send(block))));
-        self.wake.notify_one();
+        self.add_waiter(key, source, Box::new(|block| drop(sender.send(block))));
         ended
+    }
+
+    fn add_waiter(&self, key: &Key, source: CopySource, waiter: RepairWaiter) {
+        self.owner.tell(Event::ReadWaits { key: key.clone(), source, waiter });
+        self.wake.notify_one();
     }
 
     fn late(&self, key: &Key) -> io::Error {
         let id = B::parse(key).map(|id| id.to_string()).unwrap_or_default();
-        let cause = self.tracker.read().store_error().map(|error| format!(" ({error})")).unwrap_or_default();
+        let cause = self.view().store_error().map(|error| format!(" ({error})")).unwrap_or_default();
         let text =
             format!("neither this member's store nor a peer has supplied block {id} in time{cause}: repeat the read");
         io::Error::new(io::ErrorKind::TimedOut, text)
@@ -165,12 +173,12 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// Rewrites the error for a missing block if the cause may just be an unmounted volume, so that it doesn't advise
     /// deleting the block.
     fn explain(&self, key: &Key, error: io::Error) -> io::Error {
-        let tracker = self.tracker.read();
-        if !tracker.is_unrecognised() && !tracker.is_unconfirmed_loss(key).unwrap_or(false) {
+        let is_unrecognised = self.view().status().ownership == StoreOwnershipVerdict::Unrecognised;
+        if !is_unrecognised && !self.view().is_in(CopySet::Unconfirmed, key).unwrap_or(false) {
             return error;
         }
         let id = B::parse(key).map(|id| id.to_string()).unwrap_or_default();
-        let owner = if tracker.is_unrecognised() { "this member" } else { "another member" };
+        let owner = if is_unrecognised { "this member" } else { "another member" };
         let text = format!(
             "no connected member has block {id}, and the block store of {owner} isn't the one that it had before: is its \
              volume mounted? If that store is gone for good, call `accept_store` on that member"
@@ -182,13 +190,12 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// `later` ones are repaired meanwhile.
     pub(crate) fn read_for_snapshot(&self, key: &Key, later: &[Key]) -> io::Result<B::Block> {
         let read = self.read_blocking(key).or_else(|error| {
-            if self.thread_timeout().is_none() || !self.tracker.read().has_task() {
+            if self.thread_timeout().is_none() || !self.view().status().has_task {
                 return Err(error);
             }
             self.find_missing(later.chunks(REPAIR_KEYS_MAX - 1).next().unwrap_or_default())?;
             let (sender, ended) = mpsc::channel();
-            self.tracker.write().await_repair(key, Box::new(move |block| drop(sender.send(block))));
-            self.wake.notify_one();
+            self.add_waiter(key, CopySource::Repair, Box::new(move |block| drop(sender.send(block))));
             let unstored = ended.recv_timeout(REPAIR_TIMEOUT);
             unstored.map_or_else(|_dropped_or_late| self.read_blocking(key), |bytes| block_of::<B>(key, bytes))
         });

@@ -20,19 +20,21 @@ use tracing::{info, warn};
 use crate::backend::{BlockStoreBackend, PAGE_KEYS, damaged, parse_all};
 use crate::fetch_protocol::{LocalBlockRead, request};
 use crate::key::Key;
+use crate::owner::SealMoment;
 use crate::replica::BlockStoreReplica;
-use crate::rows::KeySet;
-use crate::tracker::BlockAbsenceVerdict;
+use crate::tracker::effect::Action;
+use crate::tracker::event::{Event, ReadPurpose};
+use crate::tracker::facts::{BlockAbsenceVerdict, CopySet};
+use crate::tracker::ticket::Ticket;
 
 impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// Performs one step of the startup check: asks the store whether it has the next page of listed blocks, without
     /// reading them.
     pub(crate) fn check_page(&self) -> io::Result<()> {
-        let page = self.tracker.write().begin_check()?;
-        page.keys.chunks(PAGE_KEYS).try_for_each(|keys| self.find_missing(keys))?;
-        let mut tracker = self.tracker.write();
-        tracker.checked(page.next);
-        tracker.limit_rows(false)
+        let Some(Action::Check(ticket, keys)) = self.owner.handle(Event::CheckRequested)? else { return Ok(()) };
+        keys.chunks(PAGE_KEYS).try_for_each(|keys| self.find_missing(keys))?;
+        self.owner.handle(Event::CheckEnded(ticket))?;
+        self.owner.limit_rows(SealMoment::BetweenTransactions).map(drop)
     }
 
     /// As [`verify_own`](Self::verify_own), but leaves out the read of a block that the store says it lacks.
@@ -49,7 +51,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         let mut missing =
             MissingBlocks::from_iter(self.verify_own(present)?.into_iter().map(|(key, own)| (key, Some(own))));
         for key in absent {
-            if self.tracker.read().is_missing(&key)? {
+            if self.view().is_in(CopySet::Missing, &key)? {
                 missing.insert(key, None);
             }
         }
@@ -62,7 +64,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         let mut missing = BTreeMap::new();
         let mut is_hanging = false;
         for key in keys {
-            if !self.tracker.read().is_missing(&key)? {
+            if !self.view().is_in(CopySet::Missing, &key)? {
                 continue;
             }
             let found = if is_hanging { LocalBlockRead::Hanging } else { self.verify_copy(&key)? };
@@ -70,27 +72,22 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
             match found {
                 LocalBlockRead::Block(_) => {}
                 LocalBlockRead::Nothing(absence) => drop(missing.insert(key, absence)),
-                LocalBlockRead::Hanging => drop(missing.insert(key, BlockAbsenceVerdict::Unknown)),
+                LocalBlockRead::Outdated | LocalBlockRead::Hanging => {
+                    missing.insert(key, BlockAbsenceVerdict::Unknown);
+                }
             }
         }
-        self.tracker.write().limit_rows(false).map(|()| missing)
+        self.owner.limit_rows(SealMoment::BetweenTransactions).map(|_| missing)
     }
 
     fn verify_copy(&self, key: &Key) -> io::Result<LocalBlockRead<B::Block>> {
-        // If a concurrent delete invalidates the result of the first read, read again under the write lock, which
-        // excludes deletes.
-        let mut writing = None;
-        loop {
-            let mark = self.tracker.read().read_mark();
-            let found = self.find(key);
-            if !matches!(found, LocalBlockRead::Block(_)) || self.tracker.write().verified(key, mark)? {
-                return Ok(found);
-            }
-            if writing.is_some() {
-                return Ok(LocalBlockRead::Nothing(BlockAbsenceVerdict::Unknown));
-            }
-            writing = Some(self.writes.lock());
+        let found = self.find(key, ReadPurpose::Verify)?;
+        if !matches!(found, LocalBlockRead::Outdated) {
+            return Ok(found);
         }
+        // Read again under the write lock, which excludes deletes.
+        let _writing = self.writes.lock();
+        self.find(key, ReadPurpose::Verify)
     }
 }
 
@@ -113,24 +110,28 @@ impl<B: BlockStoreBackend> RepairRunner<B> {
     }
 
     /// Takes the batches of missing blocks whose repair may start now. Each batch must be passed to [`run`](Self::run).
-    pub(crate) fn due_batches(&self) -> io::Result<Vec<Vec<Key>>> {
-        if !self.replica.tracker.read().has_queued_repairs() {
-            return Ok(Vec::new());
+    pub(crate) fn due_batches(&self) -> io::Result<Vec<(Ticket, Vec<Key>)>> {
+        let mut batches = Vec::new();
+        if self.replica.view().status().has_queued_repairs {
+            let peers = self.peers.connected().len();
+            while let Some(Action::Repair(ticket, keys)) =
+                self.replica.owner.handle(Event::RepairRequested { peers })?
+            {
+                batches.push((ticket, keys));
+            }
         }
-        let peers = self.peers.connected().len();
-        core::iter::from_fn(|| self.replica.tracker.write().begin_repair(peers).transpose()).collect()
+        Ok(batches)
     }
 
-    pub(crate) async fn run(&self, keys: Vec<Key>) -> io::Result<()> {
-        let inquiry = self.replica.tracker.read().inquiry();
+    pub(crate) async fn run(&self, ticket: Ticket, keys: Vec<Key>) -> io::Result<()> {
         let own = keys.clone();
         let missing = self.replica.spawn(|replica| replica.verify_present(own)).await?;
         let mut stored = 0;
         if let Some(key) = missing.keys().next() {
             self.log_start(key);
-            stored = self.fetch(missing, inquiry).await?;
+            stored = self.fetch(missing, ticket).await?;
         }
-        if stored > 0 || self.replica.tracker.read().must_flush() {
+        if stored > 0 || self.replica.view().status().must_flush {
             self.replica.spawn(BlockStoreReplica::flush).await?;
         }
         if keys.iter().any(|key| self.is_unserved(key)) {
@@ -138,18 +139,19 @@ impl<B: BlockStoreBackend> RepairRunner<B> {
             // peers may lack a block because they have already applied its delete.
             let _caught_up_or_late = timeout(CATCH_UP_TIMEOUT, self.peers.caught_up()).await;
         }
-        self.replica.tracker.write().end_repair(&keys, inquiry)
+        self.replica.owner.handle(Event::RepairEnded(ticket)).map(drop)
     }
 
     /// Whether a read is waiting for `key`, and the block is still missing but not confirmed as lost.
     fn is_unserved(&self, key: &Key) -> bool {
-        let tracker = self.replica.tracker.read();
-        tracker.is_awaited(key) && tracker.is_missing(key).unwrap_or(false) && !tracker.is_lost(key).unwrap_or(false)
+        let view = self.replica.view();
+        let is_in = |set| view.is_in(set, key).unwrap_or(false);
+        view.is_awaited(key) && is_in(CopySet::Missing) && !is_in(CopySet::Lost)
     }
 
     /// Fetches the `missing` blocks from the peers. For each block that none supplied, records how certain it is that
     /// no member has it. Returns the number of stored blocks.
-    async fn fetch(&self, missing: MissingBlocks, inquiry: u64) -> io::Result<usize> {
+    async fn fetch(&self, missing: MissingBlocks, ticket: Ticket) -> io::Result<usize> {
         let mut unasked = self.peers.connected();
         let mut total = 0;
         let mut absences = BTreeMap::<(Key, NodeId), BlockAbsenceVerdict>::new();
@@ -157,7 +159,7 @@ impl<B: BlockStoreBackend> RepairRunner<B> {
         while let Some(peer) = self.least_busy(&mut unasked) {
             let mut keys = Vec::from_iter(missing.keys().filter(|key| !unstored.contains(*key)).cloned());
             loop {
-                keys.retain(|key| self.replica.tracker.read().is_missing(key).unwrap_or(false));
+                keys.retain(|key| self.replica.view().is_in(CopySet::Missing, key).unwrap_or(false));
                 let Some(response) = self.ask(peer, &keys).await? else { break };
                 let asked = keys.clone();
                 let outcome = self.replica.spawn(move |replica| replica.store_response(&asked, &response)).await?;
@@ -167,7 +169,7 @@ impl<B: BlockStoreBackend> RepairRunner<B> {
                 unstored.extend(outcome.unstored);
                 keys.drain(..if outcome.covered == 0 { keys.len() } else { outcome.covered });
                 if outcome.is_store_full {
-                    keys.retain(|key| self.replica.tracker.read().is_awaited(key));
+                    keys.retain(|key| self.replica.view().is_awaited(key));
                     unasked.retain(|_| !keys.is_empty());
                 }
             }
@@ -175,19 +177,21 @@ impl<B: BlockStoreBackend> RepairRunner<B> {
         let unread = Vec::from_iter(missing.iter().filter(|(_, own)| own.is_none()).map(|(key, _)| key.clone()));
         let read_late = self.replica.spawn(|replica| replica.verify_own(unread)).await?;
         let others = self.peers.others();
+        let mut verdicts = Vec::new();
         for (key, own) in missing {
             let own = own.or_else(|| read_late.get(&key).copied()).unwrap_or(BlockAbsenceVerdict::Unknown);
             let said_by =
                 |peer: &NodeId| absences.get(&(key.clone(), *peer)).copied().unwrap_or(BlockAbsenceVerdict::Unknown);
-            let absence = others.iter().map(said_by).fold(own, BlockAbsenceVerdict::min);
-            self.replica.tracker.write().conclude(&key, absence, inquiry)?;
+            let of_members = others.iter().map(said_by).chain([own]).collect();
+            verdicts.push((key, of_members));
         }
-        Ok(total)
+        self.replica.owner.handle(Event::MembersAsked(ticket, verdicts)).map(|_| total)
     }
 
     /// Serves reads that the local store doesn't respond to, by fetching the blocks from peers and bypassing the store.
     pub(crate) async fn relay(&self) -> io::Result<()> {
-        let mut waiting = BTreeMap::from_iter(self.replica.tracker.write().take_relays());
+        let Some(Action::Relay(waiting)) = self.replica.owner.handle(Event::RelayRequested)? else { return Ok(()) };
+        let mut waiting = BTreeMap::from_iter(waiting);
         let mut unasked = self.peers.connected();
         while let Some(peer) = self.least_busy(&mut unasked) {
             let mut keys = Vec::from_iter(waiting.keys().cloned());
@@ -226,12 +230,12 @@ impl<B: BlockStoreBackend> RepairRunner<B> {
 
     fn log_start(&self, key: &Key) {
         let mut fetched = self.fetched.lock();
-        let mut tracker = self.replica.tracker.write();
-        let has_found_damage = tracker.take_found_damage();
+        let view = self.replica.view();
+        let has_found_damage = matches!(self.replica.owner.tell(Event::FetchBegan), Some(Action::ReportDamage));
         if fetched.is_none() && has_found_damage {
-            warn!(error = %tracker.store_error().unwrap_or_else(|| damaged::<B>(key)), "repairing_block_store");
+            warn!(error = %view.store_error().unwrap_or_else(|| damaged::<B>(key)), "repairing_block_store");
         } else if fetched.is_none() {
-            info!(blocks = tracker.list().rows.count(KeySet::Missing), "fetching_blocks");
+            info!(blocks = view.status().counts.missing, "fetching_blocks");
         }
         fetched.get_or_insert(0);
     }

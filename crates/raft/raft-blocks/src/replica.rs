@@ -1,4 +1,4 @@
-//! One member's blocks: the block tracker, the user's store, and the locks between them.
+//! One member's blocks: the owner of its tracker and list, the user's store, and the locks between them.
 //!
 //! A failed write or flush is never retried, since a second sync may report success for lost data. Only a put that
 //! finds the store full is retried.
@@ -17,26 +17,29 @@ use parking_lot::{FairMutex, Mutex, RwLock};
 use tokio::runtime::Handle;
 use tokio::sync::Notify;
 
-use crate::backend::{BlockStoreBackend, PAGE_KEYS, is_refusal};
+use crate::backend::{BlockStoreBackend, is_refusal};
 use crate::key::Key;
+use crate::owner::BlockOwner;
+use crate::owner::scans::KeySource;
+use crate::owner::view::BlockView;
 use crate::rows::{BufferedRowTable, KeyPage, KeySet};
 use crate::thread_pool::StoreThreads;
-use crate::tracker::BlockTracker;
+use crate::tracker::facts::Durability;
 
 pub(crate) struct BlockStoreReplica<B: BlockStoreBackend> {
     pub(crate) store: B,
     /// Whether the store outlasts the process, so that snapshots can omit the blocks.
     pub(crate) is_durable: bool,
-    /// The block list and the state of this member's copies. Never locked during a call to the store.
-    pub(crate) tracker: RwLock<BlockTracker<B>>,
+    /// The block list and the state of this member's copies. Its lock comes after all others.
+    pub(crate) owner: BlockOwner<B>,
     /// Wakes the background task when a job may be due.
     pub(crate) wake: Notify,
-    /// Serialises writes to the store: held from choosing a write until its result is recorded, so that writes aren't
-    /// reordered. Lock it before `tracker`. It is fair, or a loop over batches would starve all other writers.
+    /// Makes writers wait for their turn, since the tracker starts only one write at a time. It is fair, or a loop over
+    /// batches would starve all other writers.
     pub(crate) writes: FairMutex<()>,
-    /// Ensures that only one flush runs at a time. Lock it before `writes`.
+    /// Makes flushes wait for their turn. Lock it before `writes`.
     pub(crate) flushing: FairMutex<()>,
-    /// Locked after `writes` and before `tracker`, while the store's label or the member's record of it is changed.
+    /// Locked after `writes`, while the store's label or the member's record of it is changed.
     pub(crate) recording: RwLock<()>,
     /// The member that this replica is attached to. `None` if the state machine is called directly, or through a
     /// wrapper that forwards neither `App::external_data` nor `App::repairer`.
@@ -56,23 +59,24 @@ pub(crate) struct BlockStoreReplica<B: BlockStoreBackend> {
 impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// A replica whose store loses its blocks at a restart.
     pub(crate) fn volatile(store: B) -> Arc<Self> {
-        Self::with_tracker(store, false, BlockTracker::new(false))
+        Self::with_owner(store, Durability::Volatile, BlockOwner::new(Durability::Volatile))
     }
 
     /// A replica whose store keeps its blocks, with the block list in memory.
     pub(crate) fn durable(store: B) -> Arc<Self> {
-        Self::with_tracker(store, true, BlockTracker::new(true))
+        Self::with_owner(store, Durability::Durable, BlockOwner::new(Durability::Durable))
     }
 
     pub(crate) fn open(store: B, table: Arc<dyn Table>) -> io::Result<Arc<Self>> {
-        Ok(Self::with_tracker(store, true, BlockTracker::load(BufferedRowTable::open(table, B::SNAPSHOT_FORMAT)?)?))
+        let owner = BlockOwner::load(BufferedRowTable::open(table, B::SNAPSHOT_FORMAT)?)?;
+        Ok(Self::with_owner(store, Durability::Durable, owner))
     }
 
-    fn with_tracker(store: B, is_durable: bool, tracker: BlockTracker<B>) -> Arc<Self> {
+    fn with_owner(store: B, durability: Durability, owner: BlockOwner<B>) -> Arc<Self> {
         Arc::new(Self {
             store,
-            is_durable,
-            tracker: RwLock::new(tracker),
+            is_durable: durability == Durability::Durable,
+            owner,
             wake: Notify::new(),
             writes: FairMutex::new(()),
             flushing: FairMutex::new(()),
@@ -87,14 +91,18 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         })
     }
 
+    pub(crate) const fn view(&self) -> BlockView<'_, B> {
+        self.owner.view()
+    }
+
     /// Whether the block `key` is replicated. If the replicated block list can't be read, the member stops, and
     /// discards the result of this call and of [`list`](Self::list).
     pub(crate) fn has(&self, key: &Key) -> bool {
-        self.tracker.read().list().find(key).is_ok_and(|listed| listed.is_some())
+        self.view().find(key).is_ok_and(|listed| listed.is_some())
     }
 
     pub(crate) fn count(&self) -> usize {
-        self.tracker.read().list().count() as usize
+        self.view().status().counts.listed as usize
     }
 
     pub(crate) fn list(&self, set: KeySet, after: Option<Key>) -> impl Iterator<Item = B::Id> {
@@ -102,11 +110,11 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     }
 
     pub(crate) fn missing_blocks(&self) -> Option<usize> {
-        self.tracker.read().missing_blocks().map(|count| count as usize)
+        self.view().status().missing_blocks.map(|count| count as usize)
     }
 
     pub(crate) fn keys(&self, set: KeySet, after: Option<Key>) -> impl Iterator<Item = io::Result<Key>> {
-        paged(after, move |after| self.tracker.read().list().rows.page(set, after, PAGE_KEYS))
+        paged(after, move |after| self.owner.keys(KeySource::Current(set), after))
     }
 
     /// Performs a write or a flush of the store. For a durable store, a failure makes all later writes fail too. The
@@ -124,7 +132,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         if let Some(failure) = self.failure.get() {
             return Err(io::Error::other(failure.clone()));
         }
-        self.tracker.read().list().rows.check()
+        self.owner.list_failure.check()
     }
 }
 

@@ -10,28 +10,45 @@ use blockraft_raft::SnapshotReader;
 
 use crate::backend::{BlockEffect, BlockStoreBackend, PAGE_KEYS};
 use crate::key::Key;
+use crate::owner::scans::PairSource;
+use crate::owner::{ListChange, SealMoment};
 use crate::replica::BlockStoreReplica;
 use crate::rows::KeySet;
 use crate::rows::map::RowRange;
 use crate::rows::records::{KeyValue, scan};
 use crate::snapshot::sections::SnapshotSections;
 use crate::snapshot::{SnapshotFormat, entries, holds};
-use crate::tracker::BlockTracker;
+use crate::tracker::event::Event;
+use crate::tracker::facts::{CopySet, SnapshotOrigin};
+use crate::tracker::state::ownership::StoreOwnershipVerdict;
+use crate::tracker::state::pending_writes::QueuePosition;
 
 impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     pub(crate) fn restore(self: &Arc<Self>, mut snapshot: SnapshotReader<'_>) -> io::Result<()> {
         let (sections, mut start) = SnapshotSections::<B>::read(&mut snapshot)?;
         if start == entries::START {
-            self.replace_pairs(RowRange::Entries, BlockTracker::set_entry, entries::read(&mut snapshot))?;
+            self.replace_pairs(
+                RowRange::Entries,
+                |key, value| ListChange::SetEntry(key, value),
+                entries::read(&mut snapshot),
+            )?;
             start = snapshot.item()?;
         } else {
-            self.replace_pairs(RowRange::Entries, BlockTracker::set_entry, core::iter::empty())?;
+            self.replace_pairs(RowRange::Entries, |key, value| ListChange::SetEntry(key, value), core::iter::empty())?;
         }
         if start == holds::START {
-            self.replace_pairs(RowRange::Holds, BlockTracker::restore_holds, holds::read(&mut snapshot))?;
+            self.replace_pairs(
+                RowRange::Holds,
+                |key, record| ListChange::RestoreHolds(key, record),
+                holds::read(&mut snapshot),
+            )?;
             start = snapshot.item()?;
         } else {
-            self.replace_pairs(RowRange::Holds, BlockTracker::restore_holds, core::iter::empty())?;
+            self.replace_pairs(
+                RowRange::Holds,
+                |key, record| ListChange::RestoreHolds(key, record),
+                core::iter::empty(),
+            )?;
         }
         let (format, count) = start;
         let Some(format) = SnapshotFormat::of::<B>(format) else {
@@ -46,15 +63,16 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
             ));
         }
         let is_own = matches!(format, SnapshotFormat::Local | SnapshotFormat::LocalWithMissing);
-        if format == SnapshotFormat::Full && self.tracker.read().is_undecided() {
+        let origin = if is_own { SnapshotOrigin::Own } else { SnapshotOrigin::Foreign };
+        if format == SnapshotFormat::Full && self.view().status().ownership == StoreOwnershipVerdict::Undecided {
             self.offload(Self::identify)?;
         }
-        self.tracker.write().begin_restore(sections.rules);
-        self.replace_list(read_keys::<B>(&mut snapshot, count), is_own)?;
+        self.owner.change_list(ListChange::BeginRestore(sections.rules))?;
+        self.replace_list(read_keys::<B>(&mut snapshot, count), origin)?;
         if is_own {
             self.restore_sets(&mut snapshot, format)?;
         }
-        self.tracker.write().list_restored(is_own);
+        self.owner.handle(Event::ListRestored(origin))?;
         self.restore_puts(sections.pending_writes)?;
         if format == SnapshotFormat::Full {
             // Remove the deleted blocks before writing the snapshot's blocks, so that the store never needs space for
@@ -63,7 +81,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
             self.restore_blocks(&mut snapshot)?;
         }
         if format != SnapshotFormat::List {
-            self.tracker.write().finish_restore();
+            self.owner.handle(Event::RestoreFinished)?;
         }
         self.keep_up(0)
     }
@@ -72,14 +90,14 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     fn replace_pairs(
         self: &Arc<Self>,
         map: RowRange,
-        change: impl Fn(&mut BlockTracker<B>, &[u8], Option<Vec<u8>>) -> io::Result<()>,
+        change: impl Fn(&[u8], Option<Vec<u8>>) -> ListChange<'_, B::Block>,
         new: impl Iterator<Item = io::Result<KeyValue>>,
     ) -> io::Result<()> {
         let set = |key: &[u8], value| {
-            change(&mut self.tracker.write(), key, value)?;
+            self.owner.change_list(change(key, value))?;
             self.limit_rows()
         };
-        let page = |first: &[u8], limit| self.tracker.read().list().rows.pairs(map, first, limit);
+        let page = |first: &[u8], limit| self.owner.pairs(PairSource::Current(map), first, limit);
         // Merge the snapshot's sorted pairs with a scan of the map's old pairs. Changing the map meanwhile is safe: the
         // scan stays ahead of the changes, so it never sees a newly inserted key.
         let mut old = scan(Vec::new(), page).fuse().peekable();
@@ -97,9 +115,13 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     }
 
     /// Replaces the block list with the sorted keys `new`, changing only those that differ.
-    fn replace_list(self: &Arc<Self>, new: impl Iterator<Item = io::Result<Key>>, is_own: bool) -> io::Result<()> {
+    fn replace_list(
+        self: &Arc<Self>,
+        new: impl Iterator<Item = io::Result<Key>>,
+        origin: SnapshotOrigin,
+    ) -> io::Result<()> {
         let drop_key = |key: io::Result<Key>| {
-            self.tracker.write().drop_key(&key?)?;
+            self.owner.change_list(ListChange::DropKey(&key?))?;
             self.limit_rows()
         };
         // Merge the snapshot's sorted keys with a scan of the list's old keys. Changing the list meanwhile is safe: the
@@ -111,7 +133,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
                 drop_key(deleted)?;
             }
             if old.next_if(|old| old.as_ref().is_ok_and(|old| *old == key)).is_none() {
-                self.tracker.write().restore_key(&key, is_own)?;
+                self.owner.change_list(ListChange::RestoreKey(&key, origin))?;
                 self.limit_rows()?;
             }
         }
@@ -120,9 +142,10 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
 
     fn restore_sets(&self, snapshot: &mut SnapshotReader<'_>, format: SnapshotFormat) -> io::Result<()> {
         let count = snapshot.item()?;
-        read_keys::<B>(snapshot, count).try_for_each(|key| self.tracker.write().restore_deleted(&key?))?;
+        read_keys::<B>(snapshot, count)
+            .try_for_each(|key| self.owner.handle(Event::DeletedRestored(key?)).map(drop))?;
         let count = if format == SnapshotFormat::LocalWithMissing { snapshot.item()? } else { 0 };
-        read_keys::<B>(snapshot, count).try_for_each(|key| self.tracker.write().set_missing(&key?))
+        read_keys::<B>(snapshot, count).try_for_each(|key| self.owner.handle(Event::MissingRestored(key?)).map(drop))
     }
 
     fn restore_blocks(self: &Arc<Self>, snapshot: &mut SnapshotReader<'_>) -> io::Result<()> {
@@ -137,7 +160,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
                 return Err(io::Error::new(io::ErrorKind::InvalidData, text));
             }
             let BlockEffect::Put(block) = effect else { continue };
-            let is_missing = self.tracker.read().is_missing(&key)?;
+            let is_missing = self.view().is_in(CopySet::Missing, &key)?;
             if is_missing || self.read_blocking(&key).is_err() {
                 bytes += B::bytes(&block).len();
                 puts.push(command);
@@ -156,7 +179,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         B::verify_all(&commands)?;
         for (key, effect) in commands.into_iter().map(B::split) {
             if let BlockEffect::Put(block) = effect {
-                self.tracker.write().restore_block(&key, block)?;
+                self.owner.change_list(ListChange::RestoreBlock(&key, block))?;
             }
         }
         Ok(())
@@ -167,7 +190,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// store.
     pub(crate) fn salvage(self: &Arc<Self>, command: &B::Command) -> io::Result<()> {
         self.restore_puts(vec![command.clone()])?;
-        if self.tracker.read().has_backlog() {
+        if self.view().status().has_backlog {
             self.keep_up(0)?;
         }
         self.limit_rows()
@@ -176,17 +199,16 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     pub(crate) fn finish_salvage(self: &Arc<Self>) -> io::Result<()> {
         self.offload(|replica| {
             replica.remove_all()?;
-            replica.store_pending(u64::MAX)?;
+            replica.store_pending(QueuePosition::LAST)?;
             replica.flush()
         })?;
-        self.tracker.write().finish_restore();
+        self.owner.handle(Event::RestoreFinished)?;
         self.wake.notify_one();
-        self.tracker.read().check_pending_limit()
+        self.check_pending_limit(&self.view().status())
     }
 
     fn limit_rows(self: &Arc<Self>) -> io::Result<()> {
-        let is_buffer_full = self.tracker.read().list().rows.is_buffer_full();
-        if is_buffer_full { self.flush_if_due(true) } else { Ok(()) }
+        self.flush_if_due(SealMoment::Restore)
     }
 }
 

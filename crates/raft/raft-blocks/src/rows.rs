@@ -22,6 +22,7 @@
 pub(crate) mod gaps;
 mod journal;
 pub(crate) mod map;
+pub(crate) mod read;
 pub(crate) mod records;
 pub(crate) mod space;
 
@@ -120,8 +121,52 @@ pub(crate) struct BufferedRowTable {
     /// Whether commands have made changes since the last `commit`.
     has_uncommitted: bool,
     pub(crate) layer_rows_max: usize,
-    /// The first error of the table.
-    pub(crate) failure: Arc<OnceLock<blockraft_raft::Error>>,
+    pub(crate) failure: Arc<TableFailure>,
+}
+
+/// The first error of the table. It makes all later reads fail.
+#[derive(Default)]
+pub(crate) struct TableFailure(OnceLock<blockraft_raft::Error>);
+
+impl TableFailure {
+    pub(crate) fn has_failed(&self) -> bool {
+        self.0.get().is_some()
+    }
+
+    pub(crate) fn check(&self) -> io::Result<()> {
+        self.0.get().map_or(Ok(()), |failure| Err(io::Error::other(failure.clone())))
+    }
+
+    fn record<T>(&self, result: Result<T, impl core::error::Error + 'static>) -> io::Result<T> {
+        result.map_err(|error| io::Error::other(self.0.get_or_init(|| list_failed(&error)).clone()))
+    }
+}
+
+/// Access to the table without the write buffers.
+pub(crate) struct TableHandle(BufferedRowTable);
+
+impl TableHandle {
+    /// Measures the free space of the table's volume.
+    pub(crate) fn measure(self) {
+        self.0.table.iter().for_each(|table| self.0.gauge.measure_thoroughly(table.as_ref()));
+    }
+
+    /// Durably writes sealed buffers to the table.
+    pub(crate) fn write(self, sealed: &FrozenRowLayers) -> io::Result<()> {
+        let rows = self.0;
+        let Some(table) = rows.table()?.map(Arc::as_ref) else { return Ok(()) };
+        let batch = sealed.batch()?;
+        let bytes: usize = batch.changes.iter().map(bytes_of).sum();
+        rows.gauge.measure(table);
+        if rows.gauge.needs_steps(UnsavedChangesSize { rows: batch.changes.len() as u64, bytes: bytes as u64 }) {
+            rows.checked(journal::begin(table, &HEADER, batch.changes).and_then(|()| journal::finish(table)))?;
+        } else {
+            rows.checked(table.write(batch))?;
+            rows.checked(table.flush())?;
+        }
+        rows.gauge.measure_thoroughly(table);
+        Ok(())
+    }
 }
 
 impl Default for BufferedRowTable {
@@ -235,8 +280,8 @@ impl BufferedRowTable {
 
     /// Returns the backing table, or `None` for a block list in memory. Every read calls this first, so that a closed
     /// or failed table gives an error instead of looking empty or complete.
-    fn table(&self) -> io::Result<Option<&dyn Table>> {
-        self.check().map(|()| self.table.as_deref())
+    fn table(&self) -> io::Result<Option<&Arc<dyn Table>>> {
+        self.check().map(|()| self.table.as_ref())
     }
 
     pub(crate) fn count(&self, set: KeySet) -> u64 {
@@ -244,27 +289,11 @@ impl BufferedRowTable {
     }
 
     pub(crate) fn contains(&self, set: KeySet, key: &Key) -> io::Result<bool> {
-        let table = self.table()?;
-        if self.count(set) == 0 {
-            return Ok(false);
-        }
-        match (self.layers().rev().find_map(|layer| layer.sets.get(&set)?.get(key)), table) {
-            (Some(is_present), _) => Ok(*is_present),
-            (None, Some(table)) => Ok(self.checked(table.get(&set.row(key.as_bytes())))?.is_some()),
-            (None, None) => Ok(false),
-        }
+        self.begin_contains(set, key)?.exists(&self.failure)
     }
 
-    /// Adds `key` to `set` or removes it, according to `is_present`. Returns whether the set changed.
-    pub(crate) fn set(&mut self, set: KeySet, key: &Key, is_present: bool) -> io::Result<bool> {
-        let is_change = self.contains(set, key)? != is_present;
-        if is_change {
-            self.change(set, key.clone(), is_present);
-        }
-        Ok(is_change)
-    }
-
-    /// As [`set`](Self::set), but skips the lookup. The caller must know that the key's presence really changes.
+    /// Adds `key` to `set` or removes it, according to `is_present`. The caller must know that the key's presence
+    /// really changes.
     pub(crate) fn change(&mut self, set: KeySet, key: Key, is_present: bool) {
         if is_present {
             self.gaps.fill(|| set.row(key.as_bytes()));
@@ -333,13 +362,20 @@ impl BufferedRowTable {
     pub(crate) fn commit(&mut self, position: &[u8]) {
         self.position = Some(position.to_vec());
         self.has_uncommitted = false;
-        if let Some(table) = &self.table
-            && self.unmeasured_bytes >= UNMEASURED_BYTES_MAX
-        {
+        if self.is_measurement_due() {
             self.unmeasured_bytes = 0;
-            self.gauge.measure(table.as_ref());
-            self.check_space();
         }
+    }
+
+    /// Whether the next commit should be followed by [`measure`](Self::measure).
+    pub(crate) const fn is_measurement_due(&self) -> bool {
+        self.table.is_some() && self.unmeasured_bytes >= UNMEASURED_BYTES_MAX
+    }
+
+    /// Measures the free space of the table's volume, and recomputes whether it counts as full.
+    pub(crate) fn measure(&self) {
+        self.table.iter().for_each(|table| self.gauge.measure(table.as_ref()));
+        self.check_space();
     }
 
     /// Recomputes whether the table's volume counts as full, from the last free space measurement and the size of the
@@ -350,14 +386,6 @@ impl BufferedRowTable {
             bytes: sum.bytes + layer.bytes,
         };
         self.gauge.update_verdict(self.layers().map(WriteBuffer::size).fold(UnsavedChangesSize::default(), add));
-    }
-
-    /// Returns a closure that measures the free space of the table's volume, and can run without the tracker's lock.
-    /// Call [`check_space`](Self::check_space) afterwards.
-    pub(crate) fn measurer(&self) -> impl FnOnce() + use<> {
-        let table = self.table.clone();
-        let gauge = Arc::clone(&self.gauge);
-        move || table.into_iter().for_each(|table| gauge.measure_thoroughly(table.as_ref()))
     }
 
     pub(crate) fn position(&self) -> Option<&[u8]> {
@@ -387,6 +415,7 @@ impl BufferedRowTable {
         }
     }
 
+    #[cfg(test)]
     pub(crate) const fn sealed_buffers(&self) -> usize {
         self.sealed.len()
     }
@@ -397,25 +426,9 @@ impl BufferedRowTable {
         Some(FrozenRowLayers { layers: self.sealed.clone(), pending_writes: Vec::new(), is_extended })
     }
 
-    /// Returns a closure that durably writes sealed buffers to the table, and can run without the tracker's lock. Call
-    /// [`forget`](Self::forget) afterwards.
-    pub(crate) fn writer(&self) -> impl FnOnce(&FrozenRowLayers) -> io::Result<()> + use<> {
+    pub(crate) fn handle(&self) -> TableHandle {
         let failure = Arc::clone(&self.failure);
-        let rows = Self { table: self.table.clone(), gauge: Arc::clone(&self.gauge), failure, ..Self::default() };
-        move |sealed| {
-            let Some(table) = rows.table()? else { return Ok(()) };
-            let batch = sealed.batch()?;
-            let bytes: usize = batch.changes.iter().map(bytes_of).sum();
-            rows.gauge.measure(table);
-            if rows.gauge.needs_steps(UnsavedChangesSize { rows: batch.changes.len() as u64, bytes: bytes as u64 }) {
-                rows.checked(journal::begin(table, &HEADER, batch.changes).and_then(|()| journal::finish(table)))?;
-            } else {
-                rows.checked(table.write(batch))?;
-                rows.checked(table.flush())?;
-            }
-            rows.gauge.measure_thoroughly(table);
-            Ok(())
-        }
+        TableHandle(Self { table: self.table.clone(), gauge: Arc::clone(&self.gauge), failure, ..Self::default() })
     }
 
     /// Drops the sealed buffers that have been written to the table.
@@ -429,16 +442,16 @@ impl BufferedRowTable {
 
     /// Releases the table explicitly, because a hanging call to the block store may keep this value from being dropped.
     pub(crate) fn close(&mut self) {
-        self.failure.get_or_init(|| blockraft_raft::ErrorKind::Failed.saying("the member has stopped"));
+        self.failure.0.get_or_init(|| blockraft_raft::ErrorKind::Failed.saying("the member has stopped"));
         self.table = None;
     }
 
     pub(crate) fn check(&self) -> io::Result<()> {
-        self.failure.get().map_or(Ok(()), |failure| Err(io::Error::other(failure.clone())))
+        self.failure.check()
     }
 
     fn checked<T>(&self, result: Result<T, impl core::error::Error + 'static>) -> io::Result<T> {
-        result.map_err(|error| io::Error::other(self.failure.get_or_init(|| list_failed(&error)).clone()))
+        self.failure.record(result)
     }
 
     /// Iterates over the write buffers, oldest first: the sealed ones, then the current one.

@@ -25,11 +25,15 @@ use blockraft_raft::{Snapshot, SnapshotPurpose};
 
 use crate::backend::{BlockStoreBackend, PAGE_KEYS};
 use crate::key::Key;
-use crate::list::ListRules;
+use crate::list::{ListRules, ViewContent};
+use crate::owner::scans::{KeySource, PairSource};
+use crate::owner::{FrozenView, ListChange};
 use crate::replica::{BlockStoreReplica, paged};
 use crate::rows::KeySet;
 use crate::rows::records::scan;
 use crate::snapshot::sections::SnapshotSections;
+use crate::tracker::facts::CopySet;
+use crate::tracker::state::pending_writes::QueuePosition;
 
 /// The kinds of snapshot, each as its offset from [`BlockStoreBackend::SNAPSHOT_FORMAT`].
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -54,12 +58,12 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// Takes a full snapshot, including block contents. If `lost` is given, blocks that no member has are omitted and
     /// counted in it. Otherwise such a block makes the snapshot fail.
     pub(crate) fn snapshot(self: &Arc<Self>, lost: Option<Arc<AtomicU64>>) -> Snapshot {
-        let frozen = FrozenBlockList::new(self, true);
+        let frozen = FrozenBlockList::new(self, ViewContent::KeysAndBlocks);
         let replica = Arc::clone(self);
         self.snapshot_until_closed(move |out| {
             let written = frozen.write_blocks(lost.as_deref(), out);
             drop(frozen);
-            let has_task = replica.tracker.read().has_task();
+            let has_task = replica.view().status().has_task;
             written.and(if has_task { Ok(()) } else { replica.remove_all() })
         })
         .of_block_list()
@@ -70,7 +74,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
             SnapshotPurpose::Backup(lost) => Some(self.snapshot(Some(lost))),
             SnapshotPurpose::BackupWithoutBlocks if self.is_durable => Some(self.backup_without_blocks()),
             SnapshotPurpose::CatchUp if self.is_durable => {
-                let frozen = FrozenBlockList::new(self, false);
+                let frozen = FrozenBlockList::new(self, ViewContent::Keys);
                 Some(Snapshot::of_bytes(move |out| frozen.write_keys(SnapshotFormat::List, Vec::new(), out)))
             }
             _ => None,
@@ -80,11 +84,11 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// A snapshot of the list that, together with a copy of the store, makes a complete backup. The only block contents
     /// in it are those that the store refused for lack of space.
     fn backup_without_blocks(self: &Arc<Self>) -> Snapshot {
-        let frozen = FrozenBlockList::new(self, false);
-        let tracker = self.tracker.read();
-        let mark = tracker.pending_mark();
-        let health = tracker.report().health;
-        let is_complete = health.missing.is_some() && tracker.list().rows.count(KeySet::Missing) <= health.lost;
+        let frozen = FrozenBlockList::new(self, ViewContent::Keys);
+        let status = self.view().status();
+        let mark = status.queue_end;
+        // Repaired blocks and those that wait for space don't count here, since the backup flushes or contains them.
+        let is_complete = status.report.health.missing.is_some() && status.counts.missing <= status.counts.lost;
         Snapshot::of_bytes(move |out| {
             if !is_complete {
                 return Err(io::Error::other(
@@ -97,19 +101,19 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     }
 
     /// Writes the blocks that were queued before `mark` to the store, and flushes it. Returns the blocks for which the
-    /// store has no space.
-    fn flush_pending(self: &Arc<Self>, mark: u64) -> io::Result<Vec<B::Block>> {
+    /// store has no space, which the snapshot must contain by invariant 2.
+    fn flush_pending(self: &Arc<Self>, mark: QueuePosition) -> io::Result<Vec<B::Block>> {
         self.offload(move |replica| {
             replica.store_pending(mark)?;
-            let pending = replica.tracker.read().pending_before(mark);
+            let pending = replica.view().pending_before(mark);
             replica.flush().map(|()| pending)
         })
     }
 
     pub(crate) fn local_snapshot(self: &Arc<Self>) -> Option<Snapshot> {
-        let is_in_memory = !self.tracker.read().list().rows.has_table();
-        let frozen = (self.is_durable && is_in_memory).then(|| FrozenBlockList::new(self, false))?;
-        let mark = self.tracker.read().pending_mark();
+        let is_in_memory = !self.owner.has_table;
+        let frozen = (self.is_durable && is_in_memory).then(|| FrozenBlockList::new(self, ViewContent::Keys))?;
+        let mark = self.view().status().queue_end;
         // The sets of deleted and missing keys aren't frozen, so a concurrent removal or repair may take keys out of
         // them. That is safe: the flush below makes that removal or repair durable before the snapshot is written.
         let deleted = self.keys(KeySet::Deleted, None).collect::<io::Result<Vec<Key>>>();
@@ -141,19 +145,13 @@ struct FrozenBlockList<B: BlockStoreBackend> {
 }
 
 impl<B: BlockStoreBackend> FrozenBlockList<B> {
-    fn new(replica: &Arc<BlockStoreReplica<B>>, needs_blocks: bool) -> Self {
-        let mut tracker = replica.tracker.write();
-        let view = tracker.freeze(needs_blocks);
-        Self {
-            replica: Arc::clone(replica),
-            view,
-            count: tracker.list().count(),
-            rules: tracker.list().rules().clone(),
-        }
+    fn new(replica: &Arc<BlockStoreReplica<B>>, content: ViewContent) -> Self {
+        let FrozenView { number, count, rules } = replica.owner.freeze(content);
+        Self { replica: Arc::clone(replica), view: number, count, rules }
     }
 
     fn pages(&self) -> impl Iterator<Item = io::Result<Vec<Key>>> {
-        let mut keys = paged(None, |after| self.replica.tracker.read().list().frozen_page(self.view, after, PAGE_KEYS));
+        let mut keys = paged(None, |after| self.replica.owner.keys(KeySource::Frozen(self.view), after));
         let page = move || keys.by_ref().take(PAGE_KEYS).collect::<io::Result<Vec<Key>>>();
         core::iter::repeat_with(page).take_while(|page| !page.as_ref().is_ok_and(Vec::is_empty))
     }
@@ -164,9 +162,9 @@ impl<B: BlockStoreBackend> FrozenBlockList<B> {
             pending_writes: pending.into_iter().map(B::put_command).collect(),
         }
         .write(out)?;
-        let page = |first: &[u8], limit| self.replica.tracker.read().list().frozen_entries(self.view, first, limit);
+        let page = |first: &[u8], limit| self.replica.owner.pairs(PairSource::FrozenEntries(self.view), first, limit);
         entries::write(scan(Vec::new(), page), out)?;
-        let page = |first: &[u8], limit| self.replica.tracker.read().list().frozen_holds(self.view, first, limit);
+        let page = |first: &[u8], limit| self.replica.owner.pairs(PairSource::FrozenHolds(self.view), first, limit);
         holds::write(scan(Vec::new(), page), out)?;
         Snapshot::of_items([(format.number::<B>(), self.count)]).write_to(out)?;
         let mut written = 0;
@@ -177,7 +175,7 @@ impl<B: BlockStoreBackend> FrozenBlockList<B> {
         }
         // A failed table read can cut a scan short without an error. The key count below reveals that for the blocks,
         // but the application's entries have no count, so check the table for a failure.
-        self.replica.tracker.read().list().rows.check()?;
+        self.replica.owner.list_failure.check()?;
         self.check_count(written)
     }
 
@@ -196,7 +194,7 @@ impl<B: BlockStoreBackend> FrozenBlockList<B> {
             while let Some(key) = unread.next() {
                 let command = match (replica.read_for_snapshot(key, unread.as_slice()), lost) {
                     (Ok(block), _) => B::put_command(block),
-                    (Err(_), Some(lost)) if replica.tracker.read().is_lost(key)? => {
+                    (Err(_), Some(lost)) if replica.view().is_in(CopySet::Lost, key)? => {
                         lost.fetch_add(1, Ordering::Relaxed);
                         B::delete_command(B::parse(key)?)
                     }
@@ -204,7 +202,7 @@ impl<B: BlockStoreBackend> FrozenBlockList<B> {
                         // This block is unreadable, and a member without worker threads can't wait for its repair, so
                         // the snapshot fails. First read all remaining blocks, which queues every damaged one for
                         // repair before the next attempt.
-                        if replica.thread_timeout().is_none() && replica.tracker.read().has_task() {
+                        if replica.thread_timeout().is_none() && replica.view().status().has_task {
                             let later = unread.cloned().chain(pages.map_while(Result::ok).flatten());
                             later.for_each(|key| drop(replica.read_blocking(&key)));
                         }
@@ -221,7 +219,7 @@ impl<B: BlockStoreBackend> FrozenBlockList<B> {
 
 impl<B: BlockStoreBackend> Drop for FrozenBlockList<B> {
     fn drop(&mut self) {
-        self.replica.tracker.write().release(self.view);
+        let _releasing_never_fails = self.replica.owner.change_list(ListChange::ReleaseView(self.view));
         self.replica.wake.notify_one();
     }
 }

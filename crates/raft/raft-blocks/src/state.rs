@@ -23,6 +23,7 @@ use crate::backend::BlockStoreBackend;
 use crate::cid_blocks::{CidBackend, CidBlocks, key};
 use crate::cid_command::verify_all;
 use crate::holds::{BlockHolders, Holder};
+use crate::owner::BlockCommand;
 use crate::replica::needs_restart;
 
 /// Your commands, and what they do to an ordered key-value state and to the blocks.
@@ -133,13 +134,14 @@ impl<L: StateLogic, S: CidStore> BlocksWithState<L, S> {
     /// `None` until the group records holders, which it does from the first write after no member can be running release 0.7.0.
     #[must_use]
     pub fn holders(&self, cid: &Cid) -> Option<BlockHolders> {
-        let tracker = self.blocks.0.tracker.read();
-        let list = tracker.list();
+        let rules = self.blocks.0.view().rules().rules;
+        rules.holds?;
+        let key = key(cid);
         // Discarding the error is safe: if the replicated block list can't be read, the member stops and discards this
         // result.
-        let is_held = |holder| list.is_held(&key(cid), holder).ok();
-        list.rules().holds?;
-        Some(BlockHolders { logic: is_held(Holder::Logic)?, block_node: is_held(Holder::BlockNode)? })
+        let related = self.blocks.0.owner.related(&key).ok()?;
+        let is_held = |holder| rules.is_held_among(&related, &key, holder);
+        Some(BlockHolders { logic: is_held(Holder::Logic), block_node: is_held(Holder::BlockNode) })
     }
 
     /// Whether `command` would enlarge the state. A command whose dry run isn't possible counts as enlarging it.
@@ -157,7 +159,11 @@ impl<L: StateLogic, S: CidStore> BlocksWithState<L, S> {
         match command.0 {
             Content::Block(command) => {
                 let (key, effect) = CidBackend::split(command);
-                self.blocks.0.tracker.write().apply(&key, effect).map(StateReply::of_block_call)
+                self.blocks
+                    .0
+                    .owner
+                    .apply(&key, BlockCommand::Change(Holder::BlockNode, effect))
+                    .map(StateReply::of_block_call)
             }
             Content::Own(own) => {
                 let blocks = own.blocks.iter().filter_map(AttachedBlock::of).collect();

@@ -14,18 +14,27 @@ use crate::backend::{BlockStoreBackend, is_refusal};
 use crate::repair::RepairRunner;
 use crate::replica::{BlockStoreReplica, needs_restart};
 use crate::rows::KeySet;
-use crate::tracker::StoreJob;
+use crate::tracker::effect::Action;
+use crate::tracker::event::{Event, SaveResult};
+use crate::tracker::state::schedule::{JobOutcome, StoreJob};
 
 pub(crate) struct StoreTask<B: BlockStoreBackend> {
     replica: Arc<BlockStoreReplica<B>>,
     peers: Arc<Peers>,
     repairs: RepairRunner<B>,
+    /// The origin of the tracker's times.
+    start: Instant,
 }
 
 impl<B: BlockStoreBackend> StoreTask<B> {
     pub(crate) fn new(replica: Arc<BlockStoreReplica<B>>, peers: Arc<Peers>) -> Self {
-        replica.tracker.write().set_has_task(true);
-        Self { repairs: RepairRunner::new(Arc::clone(&replica), Arc::clone(&peers)), replica, peers }
+        replica.owner.tell(Event::TaskStarted);
+        Self {
+            repairs: RepairRunner::new(Arc::clone(&replica), Arc::clone(&peers)),
+            replica,
+            peers,
+            start: Instant::now(),
+        }
     }
 
     /// Runs the background jobs and repairs. Returns only if the store or the block list has failed.
@@ -33,22 +42,23 @@ impl<B: BlockStoreBackend> StoreTask<B> {
         let mut running = FuturesUnordered::new();
         let mut announced = None;
         let error = loop {
-            if !self.replica.tracker.read().is_recognised() {
+            if !self.replica.view().status().report.is_recognised {
                 let has_recognised_peer = self.peers.has_recognised_peer();
-                self.replica.tracker.write().set_has_recognised_peer(has_recognised_peer);
+                self.replica.owner.tell(Event::PeersSeen { has_recognised_peer });
             }
             let now = Instant::now();
-            running.extend(self.due_jobs(now).into_iter().map(|job| self.run_job(job).left_future()));
+            let (jobs, deadline) = self.due_jobs(now);
+            running.extend(jobs.into_iter().map(|job| self.run_job(job).left_future()));
             match self.repairs.due_batches() {
-                Ok(batches) => running.extend(batches.into_iter().map(|keys| self.repairs.run(keys).right_future())),
+                Ok(batches) => running
+                    .extend(batches.into_iter().map(|(ticket, keys)| self.repairs.run(ticket, keys).right_future())),
                 Err(error) => break error,
             }
-            let report = self.replica.tracker.read().report();
+            let report = self.replica.view().report();
             let news = Some((report.health.is_complete(), report.health.is_full, report.is_recognised));
             self.peers.announce(core::mem::replace(&mut announced, news) != news);
             self.repairs.log_end(&report);
 
-            let deadline = self.replica.tracker.read().next_deadline(now).unwrap_or(now + TICK).min(now + TICK);
             let result = tokio::select! {
                 biased;
                 Some(result) = running.next() => result,
@@ -63,15 +73,24 @@ impl<B: BlockStoreBackend> StoreTask<B> {
         needs_restart(error)
     }
 
-    fn due_jobs(&self, now: Instant) -> Vec<StoreJob> {
-        let mut tracker = self.replica.tracker.write();
-        core::iter::from_fn(|| tracker.begin_job(now)).collect()
+    /// Returns the jobs to start now, and the time at which to ask again.
+    fn due_jobs(&self, now: Instant) -> (Vec<StoreJob>, Instant) {
+        let mut jobs = Vec::new();
+        loop {
+            let action = self.replica.owner.tell(Event::JobRequested { now: now.duration_since(self.start) });
+            if let Some(Action::StartJob(job)) = action {
+                jobs.push(job);
+            } else if let Some(Action::WaitUntil(end)) = action {
+                return (jobs, (self.start + end).min(now + TICK));
+            } else {
+                return (jobs, now + TICK);
+            }
+        }
     }
 
     async fn run_job(&self, job: StoreJob) -> io::Result<()> {
-        let has_succeeded = self.attempt(job).await?;
-        self.replica.tracker.write().end_job(job, !has_succeeded, Instant::now());
-        Ok(())
+        let outcome = if self.attempt(job).await? { JobOutcome::Done } else { JobOutcome::Failed };
+        self.replica.owner.handle(Event::JobEnded { job, outcome, now: self.start.elapsed() }).map(drop)
     }
 
     /// Runs `job` once. Returns false if it should be repeated after a pause. An error stops the member.
@@ -82,8 +101,8 @@ impl<B: BlockStoreBackend> StoreTask<B> {
         }
         match job {
             StoreJob::Store => {
-                let mark = replica.tracker.read().pending_mark();
-                return replica.spawn(move |replica| replica.store_pending(mark)).await;
+                let end = replica.view().status().queue_end;
+                return replica.spawn(move |replica| replica.store_pending(end)).await;
             }
             StoreJob::Remove => replica.spawn(BlockStoreReplica::remove_some).await?,
             StoreJob::Flush => replica.spawn(BlockStoreReplica::flush).await?,
@@ -91,7 +110,7 @@ impl<B: BlockStoreBackend> StoreTask<B> {
             StoreJob::Identify => return Ok(is_recorded(replica.spawn(BlockStoreReplica::identify).await)),
             StoreJob::CatchUp => {
                 self.peers.caught_up().await;
-                replica.tracker.write().caught_up();
+                replica.owner.tell(Event::CaughtUp);
             }
             StoreJob::Check => replica.spawn(BlockStoreReplica::check_page).await?,
             StoreJob::Join => {
@@ -110,10 +129,8 @@ impl<B: BlockStoreBackend> StoreTask<B> {
 
     fn warn_of_missing_blocks(&self) {
         let Some(example) = self.replica.list(KeySet::Missing, None).next() else { return };
-        let tracker = self.replica.tracker.read();
-        let blocks = tracker.list().rows.count(KeySet::Missing);
-        let report = tracker.report();
-        drop(tracker);
+        let blocks = self.replica.view().status().counts.missing;
+        let report = self.replica.view().report();
         warn!(blocks, lost = report.health.lost, %example, error = report.error.map(display), "block_store_incomplete");
         if !report.is_recognised && report.unconfirmed_losses > 0 {
             warn!(blocks = report.unconfirmed_losses, "block_store_not_recognised");
@@ -123,7 +140,7 @@ impl<B: BlockStoreBackend> StoreTask<B> {
 
 impl<B: BlockStoreBackend> Drop for StoreTask<B> {
     fn drop(&mut self) {
-        self.replica.tracker.write().set_has_task(false);
+        self.replica.owner.tell(Event::TaskStopped);
         self.replica.requests.lock().clear();
     }
 }
@@ -131,38 +148,35 @@ impl<B: BlockStoreBackend> Drop for StoreTask<B> {
 /// Removes the files of recently deleted blocks before a shutdown. Blocks that aren't in the store yet are written
 /// afterwards, when the member saves its state for the last time.
 pub(crate) async fn finish<B: BlockStoreBackend>(replica: Arc<BlockStoreReplica<B>>, peers: Arc<Peers>) {
-    if replica.tracker.read().list().rows.count(KeySet::Deleted) > 0 {
-        if !replica.tracker.read().has_caught_up() && timeout(LAST_CATCH_UP, peers.caught_up()).await.is_ok() {
-            replica.tracker.write().caught_up();
+    let status = replica.view().status();
+    if status.counts.deleted > 0 {
+        if !status.has_caught_up && timeout(LAST_CATCH_UP, peers.caught_up()).await.is_ok() {
+            replica.owner.tell(Event::CaughtUp);
         }
-        if replica.tracker.read().has_unsaved_deletes() {
+        if replica.view().status().has_unsaved_deletes {
             save(&replica, &peers).await;
         }
         // Remove files until none is due. The first call also waits for any removal that the background task has left
         // running.
-        while replica.spawn(BlockStoreReplica::remove_some).await.is_ok() && replica.tracker.read().is_removal_due() {}
+        while replica.spawn(BlockStoreReplica::remove_some).await.is_ok() && replica.view().status().is_removal_due {}
     }
-    if replica.tracker.read().has_stale_rows() {
+    if replica.view().status().has_stale_rows {
         save(&replica, &peers).await;
     }
 }
 
 async fn save<B: BlockStoreBackend>(replica: &BlockStoreReplica<B>, peers: &Peers) -> bool {
-    let save = replica.tracker.write().begin_save();
-    match peers.save_state().await {
-        Ok(true) => {
-            replica.tracker.write().saved(&save);
-            return true;
-        }
-        Ok(false) => {}
+    let Some(Action::Save(ticket)) = replica.owner.tell(Event::SaveRequested) else { return false };
+    let result = match peers.save_state().await {
+        Ok(true) => SaveResult::Saved,
+        Ok(false) => SaveResult::Failed,
         Err(error) => {
             warn!(%error, "snapshot_not_written");
-            if is_refusal(&error) {
-                replica.tracker.write().save_refused();
-            }
+            if is_refusal(&error) { SaveResult::NoSpace } else { SaveResult::Failed }
         }
-    }
-    false
+    };
+    replica.owner.tell(Event::SaveEnded(ticket, result));
+    result == SaveResult::Saved
 }
 
 /// Returns whether the store's ownership label and record were updated. An error is only logged, so that the job is

@@ -23,6 +23,7 @@ use tokio::task::{block_in_place, unconstrained, yield_now};
 use tracing::warn;
 
 use crate::backend::BlockStoreBackend;
+use crate::owner::ListChange;
 use crate::parking::ParkingTicket;
 use crate::replica::BlockStoreReplica;
 use crate::thread_pool::RunningThreadGuard;
@@ -185,7 +186,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
             warn!("block_store_hangs");
         }
         self.failure.get_or_init(|| blockraft_raft::ErrorKind::Failed.saying(GIVEN_UP));
-        self.tracker.write().rows_mut().close();
+        let _closing_never_fails = self.owner.change_list(ListChange::Close);
     }
 }
 

@@ -1,79 +1,98 @@
 //! The block tracker: the state machine that decides what happens to a member's copies of blocks. The crate
 //! documentation has its states and invariants.
 //!
-//! It calls no store, peer or clock, and reads only its own [rows](crate::rows). Commands, and the results of the store's calls,
-//! are its inputs. Its output is the next [`StoreJob`], which [`work`](crate::work) and [`task`](crate::task) carry out.
+//! [`BlockTracker::handle`] takes an [`Event`] and appends [`Effect`]s. The tracker has no lock, clock, table or store. The
+//! sets of keys may be too large for memory, so it only counts them: its [owner](crate::owner) looks up the [`facts`] about a
+//! key, and changes the rows. An effect that takes time has a [`ticket`], which its result brings back.
 //!
 //! | module | decides |
 //! |---|---|
-//! | [`state`] | nothing: it has the data |
-//! | [`commands`] | what a command or a restored snapshot does to a key |
-//! | [`pending_writes`] | which acknowledged blocks the store gets next |
-//! | [`saving`] | what a flush covers, and what a saved state must contain |
+//! | [`copies`] | how a copy enters each state |
+//! | [`commands`] | what a command or a restored snapshot does to a copy |
+//! | [`writes`] | what the store is given next |
 //! | [`removals`] | when a file is deleted |
-//! | [`repairs`], [`queue`] | which blocks are missing or lost, and which are fetched next |
+//! | [`saving`] | what a flush covers, and what a saved state must contain |
+//! | [`reads`] | what a read of the store proves |
+//! | [`repairs`], [`queue`] | which blocks are fetched next, and which are lost |
+//! | [`startup`] | how the store is checked after a start |
 //! | [`ownership`] | whether the store is the member's own |
 //! | [`jobs`] | when each kind of work is due |
+//! | [`status`] | whether the member is complete |
 
 mod commands;
+mod copies;
+pub(crate) mod effect;
+pub(crate) mod event;
+pub(crate) mod facts;
 mod jobs;
 mod ownership;
-mod pending_writes;
-mod queue;
+pub(crate) mod queue;
+mod reads;
 mod removals;
 mod repairs;
-mod saving;
-mod state;
+pub(crate) mod saving;
+mod startup;
+pub(crate) mod state;
+pub(crate) mod status;
+pub(crate) mod ticket;
+mod writes;
 
-use std::io;
-
-use blockraft_raft::StoreReport;
-
-pub(crate) use self::queue::{REPAIR_KEYS_MAX, RepairWaiter};
-pub(crate) use self::repairs::BlockAbsenceVerdict;
-#[cfg(test)]
-pub(crate) use self::saving::backpressure;
-pub(crate) use self::state::BlockTracker;
-pub(crate) use self::state::ownership::{OwnershipRecord, group_of, is_taken_over};
-pub(crate) use self::state::schedule::StoreJob;
-
+use self::effect::{Action, Effect, Effects, LookUp};
+use self::event::{CopyEvent, DeletedRowChange, Event};
+use self::facts::{CopyFacts, Durability, KeyCounts};
 use self::queue::RepairQueue;
 use self::state::ownership::StoreOwnership;
 use self::state::pending_writes::PendingWrites;
 use self::state::removals::PendingBlockRemovals;
-use self::state::{RestorePhase, StartupPhase, StoreError, UnflushedWrites};
-use crate::backend::BlockStoreBackend;
-use crate::key::Key;
-use crate::list::BlockList;
-use crate::rows::{BufferedRowTable, KeySet};
+use self::state::schedule::JobSchedule;
+use self::state::{
+    OpenCheck, OpenFlush, OpenRead, OpenSave, OpenWrite, RestorePhase, StartupPhase, StoreError, UnflushedWrites,
+};
+use self::ticket::Tickets;
 
-impl<B: BlockStoreBackend> BlockTracker<B> {
-    /// Mutable access to the block list's storage, for saved data that doesn't concern block copies, such as the log
-    /// position and request records.
-    pub(crate) const fn rows_mut(&mut self) -> &mut BufferedRowTable {
-        &mut self.list.rows
-    }
+/// The state of a member's copies. The tracker only keeps and returns a `Block`, and a `Waiter`, which stands for a
+/// waiting read.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct BlockTracker<Block, Waiter> {
+    counts: KeyCounts,
+    /// Whether the store outlasts the process.
+    is_durable: bool,
+    /// Whether the member's saved states list the blocks without containing their bytes, and so depend on the files in
+    /// the store.
+    has_saved_lists: bool,
+    stage: StartupPhase,
+    install: RestorePhase,
+    ownership: StoreOwnership,
+    pending_writes: PendingWrites<Block>,
+    unflushed: UnflushedWrites,
+    removals: PendingBlockRemovals,
+    queue: RepairQueue<Waiter>,
+    /// The timing of background jobs; `None` while no background task runs.
+    schedule: Option<JobSchedule>,
+    /// At most one write runs, so that a put and a removal of the same file can't overtake each other.
+    writes: Tickets<OpenWrite<Block>>,
+    /// At most one flush runs, since each changes the table as the previous one has left it.
+    flushes: Tickets<OpenFlush>,
+    reads: Tickets<OpenRead>,
+    saves: Tickets<OpenSave>,
+    checks: Tickets<OpenCheck>,
+    /// Whether the store had no space for the last fetched block.
+    has_refused_fetched: bool,
+    last_error: Option<StoreError>,
+    /// A statistic that increases whenever the member gets closer to having all blocks.
+    progress: u64,
+    /// The number of missing blocks that were fetched since the start.
+    repaired: u64,
+}
 
-    /// Creates a tracker with an empty list in memory.
-    pub(crate) fn new(is_durable: bool) -> Self {
-        Self::with_list(BlockList::new(BufferedRowTable::default()), is_durable)
-    }
-
-    /// Creates a tracker from the block list saved in `rows`, including any saved blocks that aren't in the store yet.
-    pub(crate) fn load(rows: BufferedRowTable) -> io::Result<Self> {
-        let mut list = BlockList::new(rows);
-        list.load()?;
-        let mut tracker = Self::with_list(list, true);
-        tracker.load_pending()?;
-        Ok(tracker)
-    }
-
-    fn with_list(list: BlockList, is_durable: bool) -> Self {
+impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
+    /// Creates the tracker of a starting member, whose saved list has `counts`.
+    pub(crate) fn new(durability: Durability, counts: KeyCounts) -> Self {
         Self {
-            stage: StartupPhase::Replaying { needs_check: list.count() > 0 },
-            list,
-            is_durable,
+            counts,
+            is_durable: durability == Durability::Durable,
             has_saved_lists: false,
+            stage: StartupPhase::Replaying { needs_check: counts.listed > 0 },
             install: RestorePhase::Finished,
             ownership: StoreOwnership::default(),
             pending_writes: PendingWrites::new(),
@@ -81,8 +100,11 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
             removals: PendingBlockRemovals::new(),
             queue: RepairQueue::new(),
             schedule: None,
-            inquiry: 0,
-            restores: 0,
+            writes: Tickets::new(),
+            flushes: Tickets::new(),
+            reads: Tickets::new(),
+            saves: Tickets::new(),
+            checks: Tickets::new(),
             has_refused_fetched: false,
             last_error: None,
             progress: 0,
@@ -90,100 +112,81 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         }
     }
 
-    pub(crate) const fn list(&self) -> &BlockList {
-        &self.list
-    }
+    /// Handles `event`, and appends its effects.
+    pub(crate) fn handle(&mut self, event: Event<Block, Waiter>, effects: &mut Effects<Block, Waiter>) {
+        match event {
+            Event::Copy(facts, event) => self.handle_copy(&facts, event, effects),
+            Event::Unlisted(unlisted) => self.make_deleted(unlisted, effects),
+            Event::RestoreBegan => self.begin_restore(effects),
+            Event::DeletedRestored(key) => effects.push(LookUp::DeletedRow(key, DeletedRowChange::Add).into()),
+            Event::MissingRestored(key) => effects.push(LookUp::Copy(key, CopyEvent::Distrusted).into()),
+            Event::ListRestored(origin) => self.list_restored(origin),
+            Event::UnlistedPutRestored { key, alias } => self.restore_unlisted_put(key, alias, effects),
+            Event::RestoreFinished => self.install = RestorePhase::Finished,
+            Event::FullSnapshotEnded => self.removals.request_scan(),
 
-    /// See [`BlockList::set_entry`].
-    pub(crate) fn set_entry(&mut self, key: &[u8], value: Option<Vec<u8>>) -> io::Result<()> {
-        self.list.set_entry(key, value)
-    }
+            Event::WriteRequested(request) => self.begin_write(request, effects),
+            Event::FetchedBlocksFound(blocks) => self.write_fetched(blocks, effects),
+            Event::DeletedPageFound { files, next } => self.remove_page(files, next, effects),
+            Event::FilesFound(reason, files) => self.remove_unneeded(reason, files, effects),
+            Event::DeletedRowFound { key, change, row } => self.change_deleted_row(&key, change, row, effects),
+            Event::WriteEnded(ticket, result) => self.end_write(ticket, result, effects),
 
-    /// See [`BlockList::freeze`].
-    pub(crate) fn freeze(&mut self, needs_blocks: bool) -> u64 {
-        self.list.freeze(needs_blocks)
-    }
+            Event::Sealed => self.sealed(),
+            Event::FlushRequested { offered } => effects.extend(self.begin_flush(offered).map(Effect::Act)),
+            Event::FlushEnded(ticket, result) => self.end_flush(ticket, result),
+            Event::SaveRequested => effects.push(self.begin_save().into()),
+            Event::SaveEnded(ticket, result) => self.end_save(ticket, result),
 
-    pub(crate) fn release(&mut self, view: u64) {
-        if self.list.release(view) {
-            self.removals.request_scan();
+            Event::NotRead(keys, fault) => {
+                effects.extend(keys.into_iter().map(|key| LookUp::Copy(key, CopyEvent::NotRead(fault.clone())).into()));
+            }
+            Event::ReadRequested(purpose) => effects.push(self.begin_read(purpose).into()),
+            Event::ReadEnded { ticket, key, result } => self.end_read(ticket, key, result, effects),
+
+            Event::ReadWaits { key, source, waiter } => self.add_waiter(&key, source, waiter, effects),
+            Event::RelayRequested => effects.push(Action::Relay(self.queue.take_relays()).into()),
+            Event::RepairRequested { peers } => self.begin_repair(peers, effects),
+            Event::MissingPageFound { keys, next } => self.repair_page(keys, next, effects),
+            Event::FetchBegan => self.begin_fetch(effects),
+            Event::MembersAsked(ticket, verdicts) => self.conclude(ticket, verdicts, effects),
+            Event::RepairEnded(ticket) => self.end_repair(ticket, effects),
+            Event::InquiryRequested => self.begin_inquiry(effects),
+
+            Event::CaughtUp => self.caught_up(),
+            Event::CheckRequested => self.begin_check(effects),
+            Event::ListedPageFound { keys, next } => self.check_page(keys, next, effects),
+            Event::CheckEnded(ticket) => self.end_check(ticket),
+
+            Event::Attached(member) => self.attach(member),
+            Event::RecordSaved(record) => self.ownership.record = record,
+            Event::StoreReplaced => self.found_replaced(effects),
+            Event::StoreClaimed => self.claimed(effects),
+            Event::PeersSeen { has_recognised_peer } => self.ownership.has_recognised_peer = has_recognised_peer,
+
+            Event::TaskStarted => self.schedule = Some(JobSchedule::default()),
+            Event::TaskStopped => self.task_stopped(effects),
+            Event::JobRequested { now } => effects.extend(self.begin_job(now).map(Effect::Act)),
+            Event::JobEnded { job, outcome, now } => self.end_job(job, outcome, now),
         }
     }
 
-    /// Reports the health of this member's store. The member counts as complete if the only blocks that it is missing
-    /// are those that no member has.
-    pub(crate) fn report(&self) -> StoreReport {
-        let lost = self.list.rows.count(self.lost());
-        let can_be_fetched = lost < self.list.rows.count(KeySet::Missing);
-        // While the store is full, report the blocks that wait for space as missing. They are durable in the log or the
-        // saved state, but such a member shouldn't take on more.
-        let refused = if self.pending_writes.is_refused() { self.pending_writes.count() } else { 0 };
-        let mut report = StoreReport::default();
-        report.health.missing = self.without_durable_copy().map(|count| count + refused);
-        report.health.lost = lost;
-        report.health.is_full = self.pending_writes.is_refused() || self.has_refused_fetched && can_be_fetched;
-        report.progress = self.progress;
-        report.blocks = self.list.count();
-        report.repaired = self.repaired;
-        report.is_recognised = self.ownership.is_recognised();
-        report.unconfirmed_losses = self.list.rows.count(KeySet::Unconfirmed);
-        report.error = self.store_error().map(|error| error.to_string());
-        report
-    }
-
-    /// The number of replicated blocks that a direct reader of the store may not find; `None` until that is known.
-    pub(crate) fn missing_blocks(&self) -> Option<u64> {
-        self.without_durable_copy().map(|count| count + self.pending_writes.count())
-    }
-
-    /// The number of replicated blocks of which this member has no durable copy. `None` while that is unknown, for
-    /// example before the startup check has finished.
-    fn without_durable_copy(&self) -> Option<u64> {
-        let is_known = self.is_checked() && self.install != RestorePhase::Listing && self.list.rows.check().is_ok();
-        is_known.then_some(self.list.rows.count(KeySet::Missing) + self.unflushed.repairs)
-    }
-
-    /// Whether the startup check is complete or unnecessary: every block that the store lacked at the start is recorded
-    /// as missing, both in memory and in the saved state.
-    fn is_checked(&self) -> bool {
-        matches!(self.stage, StartupPhase::Replaying { needs_check: false } | StartupPhase::Ready)
-            && !self.ownership.is_joining()
-    }
-
-    pub(crate) const fn has_caught_up(&self) -> bool {
-        !matches!(self.stage, StartupPhase::Replaying { .. })
-    }
-
-    /// Records that the member has applied all entries that were committed before its start.
-    pub(crate) fn caught_up(&mut self) {
-        self.stage = match self.stage {
-            StartupPhase::Replaying { needs_check: true } => StartupPhase::Checking { after: None },
-            _ if self.ownership.is_joining() => StartupPhase::Saving,
-            _ => StartupPhase::Ready,
-        };
-        self.queue.request_pass();
-    }
-
-    /// The store's last error, unless its block has been stored or deleted since.
-    pub(crate) fn store_error(&self) -> Option<io::Error> {
-        let StoreError { key, error, .. } = self.last_error.as_ref()?;
-        let is_current = self.pending_writes.get(key).is_some() || self.is_missing(key).unwrap_or(false);
-        let id = B::parse(key).ok().filter(|_| is_current)?;
-        Some(io::Error::new(error.kind(), format!("block {id}: {error}")))
-    }
-
-    /// Whether no repair can overcome the [`store_error`](Self::store_error).
-    pub(crate) fn is_unrepairable(&self) -> bool {
-        self.last_error.as_ref().is_some_and(|error| error.is_unrepairable)
-    }
-
-    fn record_error(&mut self, key: &Key, error: &io::Error, is_unrepairable: bool) {
-        let earlier = self.last_error.take();
-        let was_unrepairable = earlier.is_some_and(|earlier| earlier.is_unrepairable && earlier.key == *key);
-        self.last_error = Some(StoreError {
-            key: key.clone(),
-            error: io::Error::new(error.kind(), error.to_string()),
-            is_unrepairable: is_unrepairable || was_unrepairable,
-        });
+    fn handle_copy(&mut self, facts: &CopyFacts, event: CopyEvent<Block>, effects: &mut Effects<Block, Waiter>) {
+        match event {
+            CopyEvent::Put(block) => self.put(facts, block, effects),
+            CopyEvent::Adopted => self.adopt(facts, effects),
+            CopyEvent::KeyRestored(origin) => self.restore_key(facts, origin, effects),
+            CopyEvent::PutRestored(block) => self.make_pending(facts, block, effects),
+            CopyEvent::Loaded(block) => self.load_pending(facts, block, effects),
+            CopyEvent::Distrusted if facts.is_listed => self.make_missing(facts, effects),
+            CopyEvent::NotRead(fault) => self.not_read(facts, fault, effects),
+            CopyEvent::Verified => self.make_repaired(facts, effects),
+            CopyEvent::FoundAbsent => effects.push(self.deny(facts).into()),
+            CopyEvent::FetchedStored { bytes } => self.fetched_stored(facts, bytes, effects),
+            CopyEvent::FetchedRejected(block, fault) => self.fetched_rejected(facts, block, fault, effects),
+            CopyEvent::Denied(verdict) => self.make_lost(facts, verdict, effects),
+            CopyEvent::NotAsked if facts.is_missing() => self.queue.request_pass(),
+            CopyEvent::Distrusted | CopyEvent::NotAsked => {}
+        }
     }
 }

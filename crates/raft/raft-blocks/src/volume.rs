@@ -15,7 +15,7 @@ use crate::replica::{BlockStoreReplica, needs_restart};
 /// Measures the volume's free space every second, and announces when it becomes full or has space again. Returns only
 /// on failure, such as when the state can't be saved.
 pub(crate) async fn watch<B: BlockStoreBackend>(replica: Arc<BlockStoreReplica<B>>, peers: Arc<Peers>) -> io::Error {
-    let gauge = Arc::clone(&replica.tracker.read().list().rows.gauge);
+    let gauge = Arc::clone(&replica.owner.gauge);
     if !gauge.is_known() {
         return core::future::pending().await;
     }
@@ -49,11 +49,8 @@ pub(crate) async fn watch<B: BlockStoreBackend>(replica: Arc<BlockStoreReplica<B
 /// Measures the volume's free space, and updates its full status. Returns whether the replicated block list has unsaved
 /// changes in its current write buffer.
 fn measure<B: BlockStoreBackend>(replica: &BlockStoreReplica<B>) -> bool {
-    let measure = replica.tracker.read().list().rows.measurer();
-    measure();
-    let tracker = replica.tracker.read();
-    tracker.list().rows.check_space();
-    tracker.list().rows.recent_rows() > 0
+    replica.view().table().measure();
+    replica.view().check_space()
 }
 
 const INTERVAL: Duration = Duration::from_secs(1);

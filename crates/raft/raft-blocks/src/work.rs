@@ -7,9 +7,18 @@ use std::sync::Arc;
 
 use tracing::{info, warn};
 
-use crate::backend::{BlockStoreBackend, PAGE_KEYS, is_refusal, parse_all};
+use crate::backend::{BlockStoreBackend, PAGE_KEYS, UnreadableBlocks, is_refusal, parse_all};
+use crate::holds::Holder;
 use crate::key::Key;
+use crate::owner::{BlockCommand, BlockOwner, FlushStep, ListChange, SealMoment, TrackerAction, fault_of};
 use crate::replica::{BlockStoreReplica, needs_restart};
+use crate::rows::FrozenRowLayers;
+use crate::tracker::effect::{Action, RemovalRefusal, StoreWrite};
+use crate::tracker::event::{Event, FlushResult, WriteRequest, WriteResult};
+use crate::tracker::saving::backpressure;
+use crate::tracker::state::pending_writes::QueuePosition;
+use crate::tracker::status::TrackerStatus;
+use crate::tracker::ticket::Ticket;
 
 impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// Verifies and applies `commands`. Returns, for each, whether it changed the block list.
@@ -19,7 +28,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         self.follow_protocol(commands.len())?;
         let changes = commands.into_iter().map(B::split);
         let replies =
-            changes.map(|(key, effect)| self.tracker.write().apply(&key, effect)).collect::<io::Result<Vec<_>>>()?;
+            changes.map(|(key, effect)| self.owner.apply(&key, BlockCommand::Change(Holder::BlockNode, effect)));
+        let replies = replies.collect::<io::Result<Vec<_>>>()?;
         self.keep_up(replies.len()).map(|()| replies)
     }
 
@@ -27,7 +37,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// applied. Call it with the number of commands before applying them.
     pub(crate) fn follow_protocol(&self, commands: usize) -> io::Result<()> {
         let has_holds = commands > 0 && blockraft_raft::internal::applied_protocol() >= 2;
-        if has_holds { self.tracker.write().record_holds() } else { Ok(()) }
+        if has_holds { self.owner.change_list(ListChange::RecordHolds) } else { Ok(()) }
     }
 
     /// Applies one command, and panics on failure, because [`App::apply`](blockraft_raft::App::apply) can't return an
@@ -41,119 +51,159 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// background task if there is one and it keeps up.
     pub(crate) fn keep_up(self: &Arc<Self>, commands: usize) -> io::Result<()> {
         self.check_failure()?;
-        if self.tracker.read().writes_at_once() {
+        let mut status = self.view().status();
+        if status.writes_at_once {
             // Remove deleted blocks before writing new ones, since that may free the space that they need.
-            self.offload(|replica| replica.remove_all().and_then(|()| replica.store_pending(u64::MAX)))?;
-        } else if self.tracker.read().has_backlog() {
+            self.offload(|replica| replica.remove_all().and_then(|()| replica.store_pending(QueuePosition::LAST)))?;
+            status = self.view().status();
+        } else if status.has_backlog {
             self.offload(|replica| {
-                while replica.tracker.read().has_backlog() && replica.store_batch(u64::MAX)? == StoreBatchOutcome::Batch
-                {
-                }
+                while replica.view().status().has_backlog
+                    && matches!(replica.store_batch(QueuePosition::LAST)?, WriteOutcome::Done { .. })
+                {}
                 Ok(())
             })?;
+            status = self.view().status();
         }
-        self.tracker.read().check_pending_limit()?;
-        let pause = self.tracker.read().pause_for(commands);
+        self.check_pending_limit(&status)?;
+        let pause = backpressure(status.sealed_buffers, commands);
         if !pause.is_zero() {
             drop(self.flushing.try_lock_for(pause));
         }
-        self.flush_if_due(false)
+        self.flush_if_due(SealMoment::BetweenTransactions)
+    }
+
+    /// Fails if the pending blocks exceed their size limit.
+    pub(crate) fn check_pending_limit(&self, status: &TrackerStatus) -> io::Result<()> {
+        let Some(bytes) = status.excessive_bytes else { return Ok(()) };
+        let cause = self.view().store_error().map(|error| format!(": {error}")).unwrap_or_default();
+        let text = format!("the block store is full, and {bytes} bytes of blocks wait for space{cause}");
+        Err(io::Error::new(io::ErrorKind::StorageFull, text))
     }
 
     /// Wakes the background task if any work is due. If a flush of the store is too urgent to leave to that task, runs
     /// it before returning.
-    pub(crate) fn flush_if_due(self: &Arc<Self>, is_restoring: bool) -> io::Result<()> {
-        let mut tracker = self.tracker.write();
-        tracker.limit_rows(is_restoring)?;
-        let must_flush = tracker.must_flush();
-        if tracker.has_waiting_work() {
+    pub(crate) fn flush_if_due(self: &Arc<Self>, moment: SealMoment) -> io::Result<()> {
+        let due = self.owner.limit_rows(moment)?;
+        if due.has_waiting_work {
             self.wake.notify_one();
         }
-        drop(tracker);
-        if must_flush { self.offload(Self::flush) } else { Ok(()) }
+        if due.must_flush { self.offload(Self::flush) } else { Ok(()) }
     }
 
-    /// Writes the blocks that were queued before `mark` to the store. Returns false if the store had no space for them.
-    pub(crate) fn store_pending(&self, mark: u64) -> io::Result<bool> {
+    /// Writes the blocks that were queued before `position` to the store. Returns false if the store had no space for
+    /// them.
+    pub(crate) fn store_pending(&self, position: QueuePosition) -> io::Result<bool> {
         loop {
-            match self.store_batch(mark)? {
-                StoreBatchOutcome::Batch => {}
-                StoreBatchOutcome::Nothing => return Ok(true),
-                StoreBatchOutcome::Refused => return Ok(false),
+            match self.store_batch(position)? {
+                WriteOutcome::Done { .. } => {}
+                WriteOutcome::Nothing | WriteOutcome::Postponed(_) => return Ok(true),
+                WriteOutcome::NoSpace { .. } => return Ok(false),
             }
         }
     }
 
-    fn store_batch(&self, mark: u64) -> io::Result<StoreBatchOutcome> {
-        let _writing = self.writes.lock();
-        let Some(batch) = self.tracker.read().next_batch(mark) else { return Ok(StoreBatchOutcome::Nothing) };
-        match self.write(self.store.put_logged(&batch.blocks), true) {
-            Ok(()) => {
-                let mut tracker = self.tracker.write();
-                if tracker.stored(&batch) {
-                    info!("block_store_has_room");
-                }
-                if tracker.is_flush_due() {
-                    self.wake.notify_one();
-                }
-                Ok(StoreBatchOutcome::Batch)
-            }
-            Err(error) if is_refusal(&error) => {
-                if self.tracker.write().refused(&batch, &error) {
-                    warn!(%error, "block_store_full");
-                    self.wake.notify_one();
-                }
-                Ok(StoreBatchOutcome::Refused)
-            }
-            Err(error) => Err(error),
+    fn store_batch(&self, position: QueuePosition) -> io::Result<WriteOutcome> {
+        let outcome = self.change_store(WriteRequest::Pending(position))?;
+        let is_news = match outcome {
+            WriteOutcome::Done { .. } => self.view().status().is_flush_due,
+            WriteOutcome::NoSpace { is_news } => is_news,
+            WriteOutcome::Nothing | WriteOutcome::Postponed(_) => false,
+        };
+        if is_news {
+            self.wake.notify_one();
         }
+        Ok(outcome)
     }
 
     pub(crate) fn remove_all(&self) -> io::Result<()> {
-        while self.tracker.read().is_removal_due() {
+        while self.view().status().is_removal_due {
             self.remove_some()?;
         }
         Ok(())
     }
 
     pub(crate) fn remove_some(&self) -> io::Result<()> {
-        let _writing = self.writes.lock();
-        let keys = self.tracker.write().begin_removal()?;
-        self.remove(&keys)
+        self.change_store(WriteRequest::RemoveDeleted)?;
+        // A removal stays due if the list has failed, so end the caller's loop.
+        self.owner.list_failure.check()
     }
 
     pub(crate) fn delete_untracked(&self, keys: impl Iterator<Item = Key>) -> io::Result<()> {
         self.identify_if_undecided()?;
         // Collect all keys before deleting any: the iterator may be a listing that holds one of the store's locks.
         for part in Vec::from_iter(keys).chunks(PAGE_KEYS) {
-            let _writing = self.writes.lock();
-            let keys = self.tracker.write().begin_removal_of(part)?;
-            self.remove(&keys)?;
+            self.change_store(WriteRequest::RemoveUntracked(part.to_vec()))?;
         }
         Ok(())
     }
 
-    fn remove(&self, keys: &[Key]) -> io::Result<()> {
-        let delete = |ids: Vec<B::Id>| self.write(self.store.delete_many(&ids), false);
-        let deleted = if keys.is_empty() { Ok(()) } else { parse_all::<B>(keys).and_then(delete) };
-        self.tracker.write().removed(if deleted.is_ok() { keys } else { &[] })?;
-        deleted
+    /// Offers the tracker a write, performs the one that it chooses, and reports the result. No other function changes
+    /// the store's files.
+    pub(crate) fn change_store(&self, request: WriteRequest<B::Block>) -> io::Result<WriteOutcome> {
+        let _writing = self.writes.lock();
+        let action = self.owner.handle(Event::WriteRequested(request))?;
+        if let Some(Action::RefuseRemoval(refusal)) = action {
+            return Err(refused_removal(refusal));
+        }
+        if let Some(Action::PostponeFetched(keys)) = action {
+            return Ok(WriteOutcome::Postponed(keys));
+        }
+        let Some(Action::Write(ticket, write)) = action else { return Ok(WriteOutcome::Nothing) };
+        let mut running = RunningWrite { owner: &self.owner, ticket: Some(ticket) };
+        match self.call_store(&write) {
+            Ok(unreadable) => {
+                let faults = unreadable.iter().map(|(index, error)| (*index, fault_of(error))).collect();
+                if matches!(running.end(WriteResult::Done { unreadable: faults })?, Some(Action::ReportStoreHasSpace)) {
+                    info!("block_store_has_room");
+                }
+                let StoreWrite::PutFetched { keys, .. } = write else {
+                    return Ok(WriteOutcome::Done { fetched: 0, unreadable: Vec::new() });
+                };
+                let unreadable = Vec::from_iter(unreadable.keys().filter_map(|index| keys.get(*index).cloned()));
+                Ok(WriteOutcome::Done { fetched: keys.len() - unreadable.len(), unreadable })
+            }
+            Err(error) if is_refusal(&error) && !matches!(write, StoreWrite::DeleteFiles(..)) => {
+                let action = running.end(WriteResult::NoSpace(fault_of(&error)))?;
+                let is_news = matches!(action, Some(Action::ReportStoreFull));
+                if is_news {
+                    warn!(%error, "block_store_full");
+                }
+                Ok(WriteOutcome::NoSpace { is_news })
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    fn call_store(&self, write: &StoreWrite<B::Block>) -> io::Result<UnreadableBlocks> {
+        match write {
+            StoreWrite::PutPending(blocks) => self.write(self.store.put_logged(blocks), true)?,
+            StoreWrite::PutFetched { blocks, .. } => return self.write(self.store.put_fetched(blocks), true),
+            StoreWrite::DeleteFiles(_, keys) => self.write(self.store.delete_many(&parse_all::<B>(keys)?), false)?,
+        }
+        Ok(UnreadableBlocks::new())
     }
 
     /// Makes all earlier writes to the store durable, and then writes the replicated block list's sealed changes to the
     /// table. The caller must not hold the `writes` lock.
     pub(crate) fn flush(&self) -> io::Result<()> {
         let _one_at_a_time = self.flushing.lock();
-        let mut tried = 0;
-        let flush = loop {
-            let mut tracker = self.tracker.write();
-            if tracker.sealed_mark() <= tried || tracker.list().rows.sealed_buffers() == 0 {
-                break tracker.begin_flush();
+        let mut offered = QueuePosition::FIRST;
+        let (ticket, rows) = loop {
+            match self.owner.begin_flush(offered)? {
+                FlushStep::Store(position) => offered = position,
+                FlushStep::Flush(ticket, rows) => break (ticket, rows),
             }
-            tried = tracker.sealed_mark();
-            drop(tracker);
-            self.store_pending(tried)?;
+            self.store_pending(offered)?;
         };
+        let flushed = self.flush_store_then_table(rows.as_ref());
+        if flushed.is_err() {
+            self.owner.tell(Event::FlushEnded(ticket, FlushResult::Failed));
+        }
+        flushed.and_then(|()| self.owner.change_list(ListChange::Flushed(ticket, rows.as_ref())))
+    }
+
+    fn flush_store_then_table(&self, rows: Option<&FrozenRowLayers>) -> io::Result<()> {
         if self.is_durable {
             self.write(self.store.flush(), false)?;
         }
@@ -161,18 +211,48 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         // write instead of this flush.
         drop(self.writes.lock());
         self.check_failure()?;
-        if let Some(rows) = &flush.rows {
-            let write = self.tracker.read().list().rows.writer();
-            write(rows)?;
-        }
-        self.tracker.write().flushed(&flush);
-        Ok(())
+        rows.map_or(Ok(()), |rows| self.view().table().write(rows))
     }
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum StoreBatchOutcome {
-    Batch,
+pub(crate) enum WriteOutcome {
+    /// The tracker had nothing to write.
     Nothing,
-    Refused,
+    /// These fetched blocks may not be stored yet.
+    Postponed(Vec<Key>),
+    /// The store has taken the write. It can read `fetched` of a peer's blocks, but not the `unreadable` ones.
+    Done { fetched: usize, unreadable: Vec<Key> },
+    /// `is_news` unless the store was known to be full.
+    NoSpace { is_news: bool },
+}
+
+/// Reports a write as failed unless it gets another result, even if the store panics.
+struct RunningWrite<'a, B: BlockStoreBackend> {
+    owner: &'a BlockOwner<B>,
+    ticket: Option<Ticket>,
+}
+
+impl<B: BlockStoreBackend> RunningWrite<'_, B> {
+    fn end(&mut self, result: WriteResult) -> io::Result<Option<TrackerAction<B>>> {
+        self.ticket.take().map_or(Ok(None), |ticket| self.owner.handle(Event::WriteEnded(ticket, result)))
+    }
+}
+
+impl<B: BlockStoreBackend> Drop for RunningWrite<'_, B> {
+    fn drop(&mut self) {
+        drop(self.end(WriteResult::Failed));
+    }
+}
+
+fn refused_removal(refusal: RemovalRefusal) -> io::Error {
+    io::Error::other(match refusal {
+        RemovalRefusal::AdoptionUnfinished => {
+            "an adoption at this member hasn't finished, so untracked blocks may be the only copies: repeat `adopt`, or \
+             call `give_up_untracked`"
+        }
+        RemovalRefusal::NotGivenUp => {
+            "this member's store may have blocks that it has never listed, and they may be the only copies: adopt those \
+             that you need, and then call `give_up_untracked`"
+        }
+    })
 }

@@ -4,25 +4,22 @@ use std::collections::BTreeMap;
 use std::io;
 
 use crate::list::BlockList;
+use crate::list::edits::ListEdit;
 use crate::rows::map::RowRange;
 use crate::rows::records::KeyValuePage;
 
 impl BlockList {
-    /// Inserts or replaces one of the application's key-value entries, or removes it if `value` is `None`.
-    pub(crate) fn set_entry(&mut self, key: &[u8], value: Option<Vec<u8>>) -> io::Result<()> {
-        self.rows.begin_change();
-        for (number, view) in &mut self.views {
+    /// Plans to insert or replace one of the application's key-value entries, or to remove it if `value` is `None`.
+    pub(crate) fn plan_entry<'a>(&self, key: &'a [u8], value: Option<Vec<u8>>) -> io::Result<ListEdit<'a>> {
+        let mut replaced = Vec::new();
+        for number in self.views.keys() {
             if self.rows.get(RowRange::Replaced(*number), key)?.is_none() {
                 let earlier = self.rows.get(RowRange::Entries, key)?;
                 let marked = earlier.map_or_else(|| vec![ABSENT], |value| [&[PRESENT], value.as_slice()].concat());
-                self.rows.insert(RowRange::Replaced(*number), key, marked);
-                view.has_replaced_entries = true;
+                replaced.push((*number, marked));
             }
         }
-        let Some(value) = value else { return self.rows.remove(RowRange::Entries, key) };
-        self.has_had_entries = true;
-        self.rows.insert(RowRange::Entries, key, value);
-        Ok(())
+        Ok(ListEdit::Entry { key, change: self.rows.plan_record(RowRange::Entries, key, value)?, replaced })
     }
 
     /// Returns a page of the application's key-value pairs, from the key `first` on, as they were when the snapshot

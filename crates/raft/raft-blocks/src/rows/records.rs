@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::sync::Arc;
 
 use blockraft_table::{KeyRange, PageLimit, Table};
 
@@ -20,11 +21,19 @@ pub(crate) struct KeyValuePage {
     pub(crate) last: Option<Vec<u8>>,
 }
 
+/// A change to a map that needs no further read of the table.
+pub(crate) enum RecordChange {
+    Insert(Vec<u8>),
+    /// Removes `row`. That leaves a tombstone, which scans have to skip, only if an older buffer or the table may have it.
+    Remove {
+        row: Vec<u8>,
+        hides_older: bool,
+    },
+}
+
 impl BufferedRowTable {
     pub(crate) fn get(&self, map: RowRange, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
-        let table = self.table()?;
-        let row = map.row(key);
-        self.recent.records.get(&row).map_or_else(|| self.get_older(table, &row), |value| Ok(value.clone()))
+        self.begin_get(map, key)?.value(&self.failure)
     }
 
     /// Looks `row` up in the sealed write buffers and then in the table, ignoring the current buffer.
@@ -42,16 +51,26 @@ impl BufferedRowTable {
         self.recent.replace_record(map.row(key), Some(Some(value)));
     }
 
-    /// Removes a key from `map`. Avoids leaving a tombstone, which scans would have to skip, unless an older buffer or
-    /// the table may have the key.
-    pub(crate) fn remove(&mut self, map: RowRange, key: &[u8]) -> io::Result<()> {
+    /// Plans to set a key of `map` to `value`, or to remove it.
+    pub(crate) fn plan_record(&self, map: RowRange, key: &[u8], value: Option<Vec<u8>>) -> io::Result<RecordChange> {
+        if let Some(value) = value {
+            return Ok(RecordChange::Insert(value));
+        }
         let row = map.row(key);
-        let table = self.table()?;
+        let table = self.table()?.map(Arc::as_ref);
         let hides_older =
             !self.recent.records.contains_key(&row) && self.has_table() || self.get_older(table, &row)?.is_some();
-        self.unmeasured_bytes += ROW_BYTES + key.len();
-        self.recent.replace_record(row, hides_older.then_some(None));
-        Ok(())
+        Ok(RecordChange::Remove { row, hides_older })
+    }
+
+    pub(crate) fn change_record(&mut self, map: RowRange, key: &[u8], change: RecordChange) {
+        match change {
+            RecordChange::Insert(value) => self.insert(map, key, value),
+            RecordChange::Remove { row, hides_older } => {
+                self.unmeasured_bytes += ROW_BYTES + key.len();
+                self.recent.replace_record(row, hides_older.then_some(None));
+            }
+        }
     }
 
     /// Deletes all entries of `map`. The map must never be used again.

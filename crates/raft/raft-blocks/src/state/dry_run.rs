@@ -12,7 +12,7 @@ use crate::backend::BlockEffect;
 use crate::cid_blocks::{CidBlocks, key};
 use crate::holds::{Holder, Holds};
 use crate::key::Key;
-use crate::list::BlockList;
+use crate::list::ListRules;
 use crate::rows::gaps::{RowGaps, behind};
 use crate::rows::records::KeyValuePage;
 use crate::state::transaction::ErasedBlocks;
@@ -20,6 +20,7 @@ use crate::state::transaction::ErasedBlocks;
 /// A view of the state with tentative changes, which are never written to it.
 pub(super) struct DryRunState<'a, S: CidStore> {
     state: &'a CidBlocks<S>,
+    rules: ListRules,
     changes: Mutex<DryRunChanges>,
 }
 
@@ -35,7 +36,7 @@ struct DryRunChanges {
 
 impl<'a, S: CidStore> DryRunState<'a, S> {
     pub(super) fn over(state: &'a CidBlocks<S>) -> Self {
-        Self { state, changes: Mutex::default() }
+        Self { state, rules: state.0.view().rules().rules, changes: Mutex::default() }
     }
 
     /// Whether the keys, the values and the list of blocks together have more bytes than before.
@@ -44,13 +45,9 @@ impl<'a, S: CidStore> DryRunState<'a, S> {
         changes.added_bytes > changes.removed_bytes
     }
 
-    fn with_list<T>(&self, read: impl FnOnce(&BlockList) -> T) -> T {
-        read(self.state.0.tracker.read().list())
-    }
-
-    /// As [`BlockList::related`], with the dry run's tentative changes applied.
+    /// As [`BlockList::related`](crate::list::BlockList::related), with the dry run's tentative changes applied.
     fn related(&self, key: &Key) -> io::Result<Vec<(Key, Holds)>> {
-        let mut related = self.with_list(|list| list.related(key))?;
+        let mut related = self.state.0.owner.related(key)?;
         let changes = self.changes.lock();
         related.retain_mut(|(listed, holds)| {
             if let Some(changed) = changes.holds.get(listed) {
@@ -63,7 +60,7 @@ impl<'a, S: CidStore> DryRunState<'a, S> {
 
     fn find(&self, key: &Key) -> io::Result<Option<(Key, Holds)>> {
         let related = self.related(key)?;
-        Ok(self.with_list(|list| list.rules().find_among(related, key)))
+        Ok(self.rules.find_among(related, key))
     }
 }
 
@@ -112,7 +109,7 @@ impl<S: CidStore> ErasedBlocks for DryRunState<'_, S> {
         let Some((listed, earlier)) = self.find(&key)? else { return Ok(self.state.is_inline(cid)) };
         let mut later = earlier.clone();
         later.add(Holder::Logic, &key);
-        if later != earlier && self.with_list(|list| list.rules().holds.is_some()) {
+        if later != earlier && self.rules.holds.is_some() {
             let mut changes = self.changes.lock();
             changes.added_bytes += ROW_BYTES + listed.as_bytes().len();
             changes.holds.insert(listed, later);
@@ -128,7 +125,7 @@ impl<S: CidStore> ErasedBlocks for DryRunState<'_, S> {
         let key = key(cid);
         let mut was_held = false;
         for (listed, holds) in self.related(&key)? {
-            let left = self.with_list(|list| list.rules().without(&listed, &holds, &key, Holder::Logic));
+            let left = self.rules.without(&listed, &holds, &key, Holder::Logic);
             if left != holds {
                 was_held = true;
                 let mut changes = self.changes.lock();

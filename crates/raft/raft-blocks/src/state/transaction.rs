@@ -15,6 +15,8 @@ use crate::backend::BlockEffect;
 use crate::cid_blocks::{CidBlocks, key};
 use crate::cid_command::CidCommand;
 use crate::holds::Holder;
+use crate::owner::scans::PairSource;
+use crate::owner::{BlockCommand, ListChange};
 use crate::rows::map::RowRange;
 use crate::rows::records::{KeyValuePage, scan};
 
@@ -171,15 +173,15 @@ pub(super) trait ErasedBlocks: Sync {
 
 impl<S: CidStore> ErasedBlocks for CidBlocks<S> {
     fn entry(&self, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
-        self.0.tracker.read().list().rows.get(RowRange::Entries, key)
+        self.0.view().entry(key)
     }
 
     fn entries(&self, first: &[u8], limit: usize) -> io::Result<KeyValuePage> {
-        self.0.tracker.read().list().rows.pairs(RowRange::Entries, first, limit)
+        self.0.owner.pairs(PairSource::Current(RowRange::Entries), first, limit)
     }
 
     fn set_entry(&self, key: &[u8], value: Option<Vec<u8>>) -> io::Result<()> {
-        self.0.tracker.write().set_entry(key, value)
+        self.0.owner.change_list(ListChange::SetEntry(key, value))
     }
 
     fn has_block(&self, cid: &Cid) -> bool {
@@ -187,12 +189,12 @@ impl<S: CidStore> ErasedBlocks for CidBlocks<S> {
     }
 
     fn hold_block(&self, cid: &Cid) -> io::Result<bool> {
-        let is_listed = self.0.tracker.write().hold_for_logic(&key(cid))?;
+        let is_listed = self.0.owner.apply(&key(cid), BlockCommand::HoldForLogic)?;
         Ok(is_listed || self.is_inline(cid))
     }
 
     fn change_block(&self, cid: &Cid, effect: BlockEffect<(Cid, Bytes)>) -> io::Result<bool> {
-        self.0.tracker.write().apply_as(Holder::Logic, &key(cid), effect)
+        self.0.owner.apply(&key(cid), BlockCommand::Change(Holder::Logic, effect))
     }
 }
 

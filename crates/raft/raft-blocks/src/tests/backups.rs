@@ -51,7 +51,7 @@ async fn a_snapshot_whose_list_is_closed_behind_the_keys_fails() {
     let mut out = Watched(|| {
         left -= 1;
         if left == 0 {
-            replica.tracker.write().rows_mut().close();
+            replica.owner.inspect().list.rows.close();
         }
     });
     group[1].read(App::snapshot).await.unwrap().write_to(&mut out).unwrap_err();
@@ -81,7 +81,7 @@ async fn a_backup_without_blocks_restores_over_a_copy_of_the_store_and_reports_w
         restored.start_with(1, app, |builder| builder.bootstrap_from(&path)).await.unwrap();
         for _start in 0..2 {
             restored.until_missing(1, 2).await;
-            let lost = |app: &WithKeys| app.blocks().0.tracker.read().report().health.lost;
+            let lost = |app: &WithKeys| app.blocks().0.view().report().health.lost;
             until(async || restored[1].read(lost).await.unwrap() == 2).await;
             assert!(restored[1].read(|app| app.state().get("key").is_some()).await.unwrap());
             assert_eq!(restored[1].get(&cid(39)).await.unwrap(), Some(data(39)));

@@ -11,13 +11,14 @@ use crate::blocks::Blocks;
 use crate::command::Command::{Delete, Put};
 use crate::holds::{HoldRules, Holds};
 use crate::key::Key;
+use crate::owner::ListChange;
+use crate::ownership_record::OwnershipRecord;
 use crate::snapshot::entries::Buffer;
 use crate::state::{StateCommand, StateReply};
 use crate::tests::cids::{encode, with};
 use crate::tests::group::{Group, assert_says};
 use crate::tests::state::{block, bytes, hash, restore};
 use crate::tests::store::{Change, Cids, Store, cid, delete, put};
-use crate::tracker::OwnershipRecord;
 
 /// A length of 36, version 1, dag-cbor and the multihash.
 fn key(number: u32) -> Vec<u8> {
@@ -96,7 +97,7 @@ fn extended(blocks: &mut Cids, store: &Store) {
     for command in [Change::ignore_codecs(), Change::adopt(cid(8), Some(0)), delete(8), put(7)] {
         blocks.apply(command);
     }
-    blocks.0.tracker.write().set_entry(b"k", Some(b"v".to_vec())).unwrap();
+    blocks.0.owner.change_list(ListChange::SetEntry(b"k", Some(b"v".to_vec()))).unwrap();
 }
 
 /// The fingerprint of the block 8, as a varint.

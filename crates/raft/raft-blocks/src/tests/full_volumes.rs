@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::rows::BufferedRowTable;
 use crate::rows::map::RowRange;
 use crate::tests::group::{Group, until};
-use crate::tests::scans::{entries, save};
+use crate::tests::scans::{entries, remove_entry, save};
 use crate::tests::store::{Cids, Store, delete, put};
 use crate::{AttachedBlock, BlocksWithState, StateCommand, StateLogic, StateNode, Transaction};
 
@@ -152,9 +152,9 @@ pub(super) fn a_save_on_a_full_volume_takes_small_steps_and_survives_any_crash()
         save(&mut rows).unwrap();
         // The newer layer removes a key that the older one sets, and the reverse.
         rows.insert(RowRange::Entries, &[0, 0], vec![2]);
-        rows.remove(RowRange::Entries, &[0, 1]).unwrap();
+        remove_entry(&mut rows, &[0, 1]);
         rows.seal(true);
-        (0..2_000_u16).for_each(|key| rows.remove(RowRange::Entries, &key.to_be_bytes()).unwrap());
+        (0..2_000_u16).for_each(|key| remove_entry(&mut rows, &key.to_be_bytes()));
         rows.insert(RowRange::Entries, &[0, 1], vec![3]);
         rows.commit(b"after");
         *table.disk.lock() = Disk { free_mib: 4, batches: Vec::new(), failing_batch: Some(crash) };
@@ -203,5 +203,5 @@ fn removals_free_pages_within_the_file_of_a_table() {
         table.space().unwrap().reusable_bytes >> 20
     };
     assert_eq!(reusable_mib(|rows, key| rows.insert(RowRange::Entries, &[key], vec![key; 65_000])), 0);
-    assert!((3..=5).contains(&reusable_mib(|rows, key| rows.remove(RowRange::Entries, &[key / 2]).unwrap())));
+    assert!((3..=5).contains(&reusable_mib(|rows, key| remove_entry(rows, &[key / 2]))));
 }

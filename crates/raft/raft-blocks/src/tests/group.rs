@@ -151,7 +151,7 @@ impl<A: TestApp> Group<A> {
             Some(volume) => Cids::on_disk(self.store(id), OnVolume(table, volume)).unwrap(),
             None => Cids::on_disk(self.store(id), table).unwrap(),
         };
-        blocks.0.tracker.write().rows_mut().layer_rows_max = 16;
+        blocks.0.owner.inspect().list.rows.layer_rows_max = 16;
         A::around(blocks)
     }
 

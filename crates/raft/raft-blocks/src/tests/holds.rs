@@ -9,11 +9,13 @@ use blockraft_testkit::rand::{RngExt, SeedableRng};
 use cid::Cid;
 use serde::{Deserialize, Serialize};
 
+use crate::owner::ListChange;
 use crate::recent_deletes::RecentDeletes;
 use crate::tests::cids::{encode, with};
 use crate::tests::group::{Group, soon, until};
 use crate::tests::state::{bytes, restore};
 use crate::tests::store::{Change, Cids, RAW, Store, cid, data, delete, put};
+use crate::tracker::event::Event;
 use crate::{AttachedBlock, BlockNode, BlocksWithState, StateCommand, StateLogic, Transaction};
 
 /// Passes each command on to the transaction.
@@ -74,7 +76,7 @@ fn run(app: &mut Shared, command: impl Into<Command>) -> bool {
 }
 
 fn enter_protocol_2(blocks: &Cids) {
-    blocks.0.tracker.write().record_holds().unwrap();
+    blocks.0.owner.change_list(ListChange::RecordHolds).unwrap();
 }
 
 fn holders(app: &Shared, cid: Cid) -> (bool, bool) {
@@ -177,8 +179,8 @@ pub(super) fn holds_follow_a_model_through_snapshots_and_restarts() {
         let open = || {
             let on_disk = |table| Cids::on_disk(Store::default(), table).unwrap();
             let blocks = table.clone().map_or_else(|| Cids::durable(Store::default()), on_disk);
-            blocks.0.tracker.write().rows_mut().layer_rows_max = 8;
-            blocks.0.tracker.write().set_has_task(true);
+            blocks.0.owner.inspect().list.rows.layer_rows_max = 8;
+            blocks.0.owner.tell(Event::TaskStarted);
             blocks.with_state::<Direct>()
         };
         let mut app = open();
@@ -202,7 +204,7 @@ pub(super) fn holds_follow_a_model_through_snapshots_and_restarts() {
                     app = open();
                 }
                 4..6 => {
-                    let mark = app.blocks().0.tracker.read().list().rules().recent_deletes.as_ref().unwrap().mark();
+                    let mark = app.blocks().0.view().rules().rules.recent_deletes.as_ref().unwrap().mark();
                     let was_put = NAMES.iter().any(|name| model.put.contains(&name(number)));
                     let is_new = model.adopted.insert(number) && !was_put;
                     assert_eq!(run(&mut app, Change::adopt_multihash(raw(number), mark)), is_new);

@@ -45,5 +45,5 @@ async fn an_oversized_block_is_not_adopted_and_holds_up_no_repair_if_it_is_liste
     group.store(2).assert_holds(0..6);
     assert_eq!(group.get(2, 5).await.unwrap(), Some(data(5)));
     assert!(soon(group[2].get(&large)).await.is_err());
-    assert_eq!(group[2].read(|blocks| blocks.0.tracker.read().report().health.lost).await.unwrap(), 0);
+    assert_eq!(group[2].read(|blocks| blocks.0.view().report().health.lost).await.unwrap(), 0);
 }

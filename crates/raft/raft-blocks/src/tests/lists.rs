@@ -17,7 +17,8 @@ use crate::tests::cids::with;
 use crate::tests::group::{Group, assert_says, pass, soon};
 use crate::tests::state::bytes;
 use crate::tests::store::{Cids, Store, WriteOutcome, cid, delete, put};
-use crate::tracker::backpressure;
+use crate::tracker::event::Event;
+use crate::tracker::saving::backpressure;
 
 fn on_disk(size: u64) -> Group {
     Group { tables: Some(BTreeMap::new()), ..Group::planned(size) }
@@ -117,8 +118,10 @@ fn a_start_a_put_and_a_sync_touch_the_same_rows_at_any_size() {
             let database = blocks.database().unwrap();
             database.commit(b"position").and_then(|()| database.sync()).unwrap();
             assert_eq!(
-                blocks.0.tracker.read().list().rows.recent_rows()
-                    + blocks.0.tracker.read().list().rows.sealed_buffers(),
+                {
+                    let rows = &blocks.0.owner.inspect().list.rows;
+                    rows.recent_rows() + rows.sealed_buffers()
+                },
                 0
             );
             table.take_count()
@@ -180,7 +183,7 @@ fn commands_slow_down_but_continue_while_the_table_lags() {
     let table = CountingTable::default();
     let mut blocks = Cids::on_disk(Store::default(), table.clone()).unwrap();
     let replica = Arc::clone(&blocks.0);
-    replica.tracker.write().set_has_task(true);
+    replica.owner.tell(Event::TaskStarted);
     let running_flush = replica.flushing.lock();
     for layer in 0..5 {
         let start = std::time::Instant::now();

@@ -9,10 +9,12 @@ use blockraft_test_inputs::check_parser;
 use crate::command::Command;
 use crate::fetch_protocol::FetchOutcome;
 use crate::key::Key;
+use crate::owner::ListChange;
 use crate::replica::BlockStoreReplica;
 use crate::tests::cids::{decode, encode, kinds, with};
 use crate::tests::state::{block, bytes, hash, restore};
 use crate::tests::store::{Change, cid, data, delete};
+use crate::tracker::event::Event;
 
 #[test]
 fn mutated_commands_put_only_intact_blocks() {
@@ -54,7 +56,7 @@ fn mutated_snapshots_restore_only_valid_cids_and_intact_blocks() {
     let _holds_the_deleted_block = source.snapshot();
     source.apply(Change::adopt(cid(3), Some(0)));
     source.apply(delete(3));
-    source.0.tracker.write().set_entry(b"key", Some(b"value".to_vec())).unwrap();
+    source.0.owner.change_list(ListChange::SetEntry(b"key", Some(b"value".to_vec()))).unwrap();
     check_parser(&[source.snapshot(), source.local_snapshot().unwrap()].map(bytes), |bytes| {
         let (mut blocks, store) = with([]);
         let is_restored = restore(&mut blocks, bytes).is_ok();
@@ -86,7 +88,7 @@ fn mutated_repair_requests_get_only_stored_blocks() {
 fn mutated_repair_responses_store_only_intact_blocks() {
     let (replica, keys) = replica([1, 2]);
     check_parser(&[[2, 1, 1, b'1', 1, 1, b'2']], |response| {
-        keys.iter().for_each(|key| replica.tracker.write().set_missing(key).unwrap());
+        keys.iter().for_each(|key| drop(replica.owner.handle(Event::MissingRestored(key.clone())).unwrap()));
         let FetchOutcome { covered, stored: repaired, .. } =
             replica.store_response(&keys, &response.to_vec().into()).unwrap();
         assert!(repaired <= covered && covered <= 2 && replica.count() == 2);

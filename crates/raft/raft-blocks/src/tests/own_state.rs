@@ -18,6 +18,7 @@ use crate::tests::group::{Group, assert_says, soon, until};
 use crate::tests::lists::CountingTable;
 use crate::tests::state::{bytes, restore};
 use crate::tests::store::{Cids, RAW, Store, WriteOutcome, cid, cid_with, data, put};
+use crate::tracker::event::Event;
 use crate::{
     AttachedBlock, BlockNode, BlocksWithState, ByMultihash, CidBlocks, StateCommand, StateLogic, StateNode,
     Transaction, cid_of,
@@ -239,7 +240,7 @@ pub(super) async fn request_ids_backups_and_full_stores_work_with_a_state() {
 
     restored.store(1).set_capacity(Some(1));
     restored[1].append_entry(link(1).into()).await.unwrap().unwrap();
-    until(async || restored[1].read(|app| app.blocks().0.tracker.read().report().health.is_full).await.unwrap()).await;
+    until(async || restored[1].read(|app| app.blocks().0.view().report().health.is_full).await.unwrap()).await;
     assert_eq!(restored[1].append_entry(link(2).into()).await.unwrap_err().kind(), ErrorKind::StorageFull);
     restored[1].append_entry(StateCommand::new(Command::Unlink("0".into())).into()).await.unwrap().unwrap();
     until(async || restored.stores[&1].copy(&cid(1)).is_some()).await;
@@ -270,8 +271,8 @@ pub(super) fn the_entries_behave_like_a_sorted_map() {
                 .clone()
                 .map_or_else(|| Ok(Cids::durable(Store::default())), |it| Cids::on_disk(Store::default(), it));
             let app = blocks.unwrap().with_state::<Names>();
-            app.blocks().0.tracker.write().rows_mut().layer_rows_max = 8;
-            app.blocks().0.tracker.write().set_has_task(true);
+            app.blocks().0.owner.inspect().list.rows.layer_rows_max = 8;
+            app.blocks().0.owner.tell(Event::TaskStarted);
             app
         };
         let mut app = open();
@@ -315,7 +316,7 @@ fn a_snapshot_fails_if_its_table_is_closed_before_the_entries_are_written() {
     let database = app.database().unwrap();
     database.commit(b"position").and_then(|()| database.sync()).unwrap();
     let snapshot = app.snapshot();
-    app.blocks().0.tracker.write().rows_mut().close();
+    app.blocks().0.owner.inspect().list.rows.close();
     let error = snapshot.write_to(&mut Vec::new()).unwrap_err();
     assert!(error.to_string().contains("the member has stopped"), "{error}");
 }

@@ -95,7 +95,7 @@ pub(super) async fn an_emptied_store_refills_by_itself_while_puts_continue() {
         group.traffic.lock().transfer_time = 5_000;
         swap(&mut group, 3, store(keeps_label)).await;
         group.put(3, [10]).await;
-        until(async || group[3].read(|blocks| blocks.0.tracker.read().is_recognised()).await.unwrap()).await;
+        until(async || group[3].read(|blocks| blocks.0.view().report().is_recognised).await.unwrap()).await;
         group.until_holds(3, 0..11).await;
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::tests::group::{Group, pass};
 use crate::tests::store::{Store, WriteOutcome, cid, delete};
+use crate::tracker::state::ownership::StoreOwnershipVerdict;
 
 #[tokio::test(start_paused = true)]
 pub(super) async fn a_returning_volume_gets_the_deletes_that_it_has_missed() {
@@ -41,7 +42,12 @@ async fn a_mount_point_is_not_recognised_although_the_saved_state_has_all_blocks
         group.traffic.lock().loses_transfers = true;
         group.start(4).await;
         pass(2_000).await;
-        assert!(group[4].read(|blocks| blocks.0.tracker.read().is_unrecognised()).await.unwrap());
+        assert!(
+            group[4]
+                .read(|blocks| blocks.0.view().status().ownership == StoreOwnershipVerdict::Unrecognised)
+                .await
+                .unwrap()
+        );
     }
 }
 

@@ -19,11 +19,16 @@ use crate::tests::store::{Cids, Store};
 pub(super) fn save(rows: &mut BufferedRowTable) -> std::io::Result<()> {
     rows.seal(true);
     let sealed = rows.sealed_rows().unwrap();
-    rows.writer()(&sealed).map(|()| rows.forget(&sealed))
+    rows.handle().write(&sealed).map(|()| rows.forget(&sealed))
 }
 
 pub(super) fn entries(rows: &BufferedRowTable, first: &[u8]) -> impl Iterator<Item = KeyValue> {
     scan(first.to_vec(), |first, limit| rows.pairs(RowRange::Entries, first, limit)).map(Result::unwrap)
+}
+
+pub(super) fn remove_entry(rows: &mut BufferedRowTable, key: &[u8]) {
+    let removal = rows.plan_record(RowRange::Entries, key, None).unwrap();
+    rows.change_record(RowRange::Entries, key, removal);
 }
 
 fn keys(rows: &BufferedRowTable, after: &[u8]) -> impl Iterator<Item = Vec<u8>> {
@@ -33,11 +38,13 @@ fn keys(rows: &BufferedRowTable, after: &[u8]) -> impl Iterator<Item = Vec<u8>> 
 
 /// Changes an entry and a block of the same name.
 fn change(rows: &mut BufferedRowTable, key: &[u8], is_present: bool) {
-    rows.set(KeySet::Listed, &Key::new(key), is_present).unwrap();
+    if rows.contains(KeySet::Listed, &Key::new(key)).unwrap() != is_present {
+        rows.change(KeySet::Listed, Key::new(key), is_present);
+    }
     if is_present {
         rows.insert(RowRange::Entries, key, key.to_vec());
     } else {
-        rows.remove(RowRange::Entries, key).unwrap();
+        remove_entry(rows, key);
     }
 }
 
@@ -58,7 +65,7 @@ pub(super) fn every_reader_of_a_closed_list_fails() {
 #[test]
 fn a_closed_list_is_still_a_database_whose_sync_fails() {
     let mut blocks = Cids::on_disk(Store::default(), MemoryTable::new()).unwrap();
-    blocks.0.tracker.write().rows_mut().close();
+    blocks.0.owner.inspect().list.rows.close();
     assert!(blocks.database().unwrap().sync().is_err());
 }
 

@@ -186,7 +186,7 @@ pub(super) async fn members_record_holds_whatever_their_wrappers_forward() {
     }
     group[1].append_entry(put(0)).await.unwrap();
     for id in 1..=2 {
-        assert!(group[id].read(|app| app.blocks.0.tracker.read().list().rules().holds.is_some()).await.unwrap());
+        assert!(group[id].read(|app| app.blocks.0.view().rules().rules.holds.is_some()).await.unwrap());
     }
     assert!(group[1].compare_replicas().await.unwrap().all_equal());
 }

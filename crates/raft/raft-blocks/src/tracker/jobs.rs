@@ -2,25 +2,18 @@
 
 use core::time::Duration;
 
-use tokio::time::Instant;
-
-use crate::backend::BlockStoreBackend;
-use crate::rows::KeySet;
+use crate::tracker::BlockTracker;
+use crate::tracker::effect::{Action, Effect, Effects};
 use crate::tracker::queue::RepairQueue;
-use crate::tracker::state::schedule::{BACKOFF_MIN, JOBS, JobSchedule, StoreJob};
-use crate::tracker::state::{BlockTracker, RestorePhase, StartupPhase};
+use crate::tracker::state::schedule::{BACKOFF_MIN, JOBS, JobOutcome, StoreJob};
+use crate::tracker::state::{RestorePhase, StartupPhase};
 
-impl<B: BlockStoreBackend> BlockTracker<B> {
-    /// Records whether a background task is running to take jobs. When the task stops, all waiting reads are released.
-    pub(crate) fn set_has_task(&mut self, has_task: bool) {
-        self.schedule = has_task.then(JobSchedule::default);
-        if !has_task {
-            self.queue = RepairQueue::new();
-        }
-    }
-
-    pub(crate) const fn has_task(&self) -> bool {
-        self.schedule.is_some()
+impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
+    /// Forgets the jobs and repairs of a background task that has stopped, and releases all waiting reads.
+    pub(super) fn task_stopped(&mut self, effects: &mut Effects<Block, Waiter>) {
+        self.schedule = None;
+        let waiters = core::mem::replace(&mut self.queue, RepairQueue::new()).into_waiters();
+        effects.push(Effect::WakeReads(waiters));
     }
 
     /// Whether a repair or a job is waiting for the background task to start it.
@@ -29,27 +22,28 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         self.has_queued_repairs() || JOBS.iter().any(|job| self.is_due(*job) && !schedule.running.contains_key(job))
     }
 
-    /// Returns the next job that is due, and marks it as running. The caller must later call
-    /// [`end_job`](Self::end_job).
-    pub(crate) fn begin_job(&mut self, now: Instant) -> Option<StoreJob> {
+    /// Starts the next job that is due, or else says when a pause ends.
+    pub(super) fn begin_job(&mut self, now: Duration) -> Option<Action<Block, Waiter>> {
         self.plan_retry(now);
         let schedule = self.schedule.as_ref()?;
-        let job = JOBS.into_iter().find(|job| self.is_due(*job) && schedule.is_free(*job, now))?;
+        let Some(job) = JOBS.into_iter().find(|job| self.is_due(*job) && schedule.is_free(*job, now)) else {
+            return schedule.pauses.values().copied().filter(|end| now < *end).min().map(Action::WaitUntil);
+        };
         self.schedule.as_mut()?.running.insert(job, now);
         if job == StoreJob::Retry {
             self.queue.request_pass();
         }
-        Some(job)
+        Some(Action::StartJob(job))
     }
 
-    /// Ends a job. A job that failed (`in_vain`) is retried after a pause.
-    pub(crate) fn end_job(&mut self, job: StoreJob, in_vain: bool, now: Instant) {
+    pub(super) fn end_job(&mut self, job: StoreJob, outcome: JobOutcome, now: Duration) {
         let Some(schedule) = &mut self.schedule else { return };
-        let duration = schedule.running.remove(&job).map_or(Duration::ZERO, |began| now.duration_since(began));
+        let has_failed = outcome == JobOutcome::Failed;
+        let duration = schedule.running.remove(&job).map_or(Duration::ZERO, |began| now.saturating_sub(began));
         let pause = match job {
             StoreJob::Retry => None,
-            StoreJob::Store if in_vain => Some(BACKOFF_MIN),
-            _ if in_vain => Some(schedule.backoff(job)),
+            StoreJob::Store if has_failed => Some(BACKOFF_MIN),
+            _ if has_failed => Some(schedule.backoff(job)),
             // Pause between write batches, since a store may sync each one. More puts then share each sync, and fewer
             // of the log's syncs have to wait for the disk.
             StoreJob::Store => Some(STORE_PAUSE_MAX.min(16 * duration)),
@@ -63,19 +57,14 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
         schedule.pauses.remove(&job);
         schedule.pauses.extend(pause.map(|pause| (job, now + pause)));
         let failures = schedule.failures.entry(job).or_default();
-        *failures = if in_vain { failures.saturating_add(1) } else { 0 };
-    }
-
-    /// The earliest time at which a job's pause ends, so that it may start without any other event.
-    pub(crate) fn next_deadline(&self, now: Instant) -> Option<Instant> {
-        self.schedule.as_ref()?.pauses.values().copied().filter(|end| now < *end).min()
+        *failures = if has_failed { failures.saturating_add(1) } else { 0 };
     }
 
     fn is_due(&self, job: StoreJob) -> bool {
         match job {
             StoreJob::Store => self.pending_writes.count() > 0 && self.may_store(),
             StoreJob::Remove => self.is_removal_due(),
-            StoreJob::Flush => self.is_flush_due() || self.unflushed.repairs > 0 && self.queue.batches() == 0,
+            StoreJob::Flush => self.is_flush_due() || self.unflushed_repairs() > 0 && self.queue.batches() == 0,
             StoreJob::Save => self.is_save_due(),
             StoreJob::Identify => self.is_identification_due(),
             StoreJob::CatchUp => !self.has_caught_up(),
@@ -90,15 +79,15 @@ impl<B: BlockStoreBackend> BlockTracker<B> {
     /// Whether blocks are still missing although a repair has been attempted for each of them.
     fn has_unsupplied_blocks(&self) -> bool {
         let is_idle = self.queue.is_idle() && self.queue.batches() == 0 && self.install == RestorePhase::Finished;
-        is_idle && self.list.rows.count(KeySet::Missing) > 0
+        is_idle && self.counts.missing > 0
     }
 
     /// Schedules the next attempt to fetch blocks that are still missing. The backoff begins only once the previous
     /// attempt has ended.
-    fn plan_retry(&mut self, now: Instant) {
+    fn plan_retry(&mut self, now: Duration) {
         let is_needed = self.has_unsupplied_blocks();
         let Some(schedule) = &mut self.schedule else { return };
-        if self.list.rows.count(KeySet::Missing) == 0 {
+        if self.counts.missing == 0 {
             schedule.pauses.remove(&StoreJob::Retry);
             schedule.failures.remove(&StoreJob::Retry);
         } else if is_needed && !schedule.pauses.contains_key(&StoreJob::Retry) {

@@ -1,161 +1,152 @@
-//! Decides when the file of a deleted block is removed from the store.
+//! Decides when a file is deleted from the store.
 //!
-//! A key that leaves the list enters the set [`KeySet::Deleted`], and stays there until its file is gone. A store may keep one file
+//! Only [`BlockTracker::remove_unneeded`] emits [`StoreWrite::DeleteFiles`]. Its candidates are deleted blocks, once
+//! [`BlockTracker::is_removal_due`], and untracked files that [`BlockTracker::find_untracked_files`] lets through. The two other
+//! variants of [`StoreWrite`] say when a put replaces a file.
+//!
+//! A key that leaves the list enters the set [`CopySet::Deleted`], and stays there until its file is gone. A store may keep one file
 //! for several CIDs, so every condition is about the multihash.
 
-use std::io;
-
-use crate::backend::{BlockStoreBackend, PAGE_KEYS};
+use crate::backend::PAGE_KEYS;
 use crate::key::Key;
-use crate::rows::KeySet;
+use crate::tracker::BlockTracker;
+use crate::tracker::effect::{Action, Effect, Effects, LookUp, RemovalReason, RemovalRefusal, StoreWrite};
+use crate::tracker::event::{DeletedRowChange, WriteResult};
+use crate::tracker::facts::{CopySet, FileFacts, FileUser, Presence};
 use crate::tracker::state::removals::{BoundedMultihashSet, RemovalScan, multihash_of};
 use crate::tracker::state::schedule::StoreJob;
-use crate::tracker::state::{BlockTracker, RestorePhase, StartupPhase};
+use crate::tracker::state::{OpenWrite, RestorePhase};
 
-impl<B: BlockStoreBackend> BlockTracker<B> {
-    /// Whether a saved state may list a block that has been deleted since.
-    pub(crate) fn has_unsaved_deletes(&self) -> bool {
-        !self.removals.unsaved.is_empty() || !self.removals.saving.is_empty()
-    }
-
-    /// Whether the saved state still lists already removed files as due for removal, so that the next start would
-    /// delete them again.
-    pub(crate) const fn has_stale_rows(&self) -> bool {
-        self.removals.has_stale_rows
-    }
-
-    pub(super) fn is_save_due(&self) -> bool {
-        self.stage == StartupPhase::Saving || self.has_unsaved_deletes() || self.removals.has_stale_rows
-    }
-
-    /// Records that the member is about to save its state. The deletes of an earlier save that failed are carried over
-    /// to this one.
-    pub(crate) fn begin_save(&mut self) -> StartedListSave {
-        self.removals.saving.append(core::mem::take(&mut self.removals.unsaved));
-        StartedListSave { ends_start: self.stage == StartupPhase::Saving, removal_events: self.removals.events }
-    }
-
-    /// Records a successful save: the next start begins from a state that is at least as new as that at
-    /// [`begin_save`](Self::begin_save).
-    pub(crate) fn saved(&mut self, save: &StartedListSave) {
-        self.removals.saved.append(core::mem::take(&mut self.removals.saving));
-        self.removals.has_stale_rows &= save.removal_events != self.removals.events;
-        if save.ends_start && self.stage == StartupPhase::Saving {
-            self.stage = StartupPhase::Ready;
-        }
-    }
-
-    /// Records that the save has failed for lack of space. The files are deleted all the same, since that may be the
-    /// only way to make space, and the log has their deletes.
-    pub(crate) fn save_refused(&mut self) {
-        self.removals.saved.append(core::mem::take(&mut self.removals.saving));
-    }
-
+impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
     /// Whether files should be removed now. Removal waits until the member has caught up, because the rest of its log
     /// may adopt a file whose delete it has just replayed. It needn't wait while a snapshot is being stored, since the
     /// snapshot is newer than everything the member has applied.
-    pub(crate) fn is_removal_due(&self) -> bool {
+    pub(super) fn is_removal_due(&self) -> bool {
         let may_remove = match self.install {
             RestorePhase::Listing => false,
             RestorePhase::Storing => true,
             RestorePhase::Finished => self.has_caught_up() || !self.has_saved_lists,
         };
         let has_candidates = !self.removals.saved.is_empty() || self.removals.scan.is_some();
-        may_remove && has_candidates && self.list.rows.count(KeySet::Deleted) > 0
+        may_remove && has_candidates && self.counts.deleted > 0
     }
 
-    /// Returns the next batch of keys whose files should be deleted now. The caller must make no other write to the
-    /// store until it has called [`removed`](Self::removed).
-    pub(crate) fn begin_removal(&mut self) -> io::Result<Vec<Key>> {
-        let mut keys = Vec::new();
-        for key in if self.is_removal_due() { self.next_candidates()? } else { Vec::new() } {
-            if self.list.has(&key)? {
-                self.list.rows.set(KeySet::Deleted, &key, false)?;
-            } else if self.is_unneeded(&key)? {
-                self.pending_writes.remove(&key);
-                keys.push(key);
-            }
+    /// Looks up the next deleted keys. A key whose file is still needed is considered again after the other CID that
+    /// needs it is deleted, or the snapshot that needs it has ended.
+    pub(super) fn find_deleted_files(&mut self, effects: &mut Effects<Block, Waiter>) {
+        if !self.is_removal_due() {
+            return;
         }
-        self.removals.events += 1;
-        Ok(keys)
-    }
-
-    /// As [`begin_removal`](Self::begin_removal), for files that the caller has found in the store.
-    pub(crate) fn begin_removal_of(&mut self, untracked: &[Key]) -> io::Result<Vec<Key>> {
-        if self.ownership.record.is_adopting {
-            return Err(io::Error::other(
-                "an adoption at this member hasn't finished, so untracked blocks may be the only copies: repeat `adopt`, or \
-                 call `give_up_untracked`",
-            ));
-        }
-        if !self.ownership.record.may_delete_untracked {
-            return Err(io::Error::other(
-                "this member's store may have blocks that it has never listed, and they may be the only copies: adopt those \
-                 that you need, and then call `give_up_untracked`",
-            ));
-        }
-        let mut keys = Vec::new();
-        for key in untracked {
-            if self.is_unneeded(key)? {
-                keys.push(key.clone());
-            } else if self.list.first_alias(KeySet::Listed, key)?.is_none() {
-                self.restore_deleted(key)?;
-            }
-        }
-        self.removals.events += 1;
-        Ok(keys)
-    }
-
-    /// Records that the store has deleted the files of `keys`.
-    pub(crate) fn removed(&mut self, keys: &[Key]) -> io::Result<()> {
-        self.removals.events += 1;
-        // Keep a key in the deleted set if its file may exist after all: a block that was put again meanwhile may get a
-        // new file, and an unrecognised store may be standing in for an unmounted volume that still has the file.
-        for key in keys.iter().filter(|key| self.pending_writes.get(key).is_none() && self.ownership.is_recognised()) {
-            let had_row = self.list.rows.set(KeySet::Deleted, key, false)?;
-            self.removals.has_stale_rows |= had_row && self.has_saved_lists;
-        }
-        if let Some(schedule) = self.schedule.as_mut().filter(|_| !keys.is_empty()) {
-            schedule.end_pause(StoreJob::Store);
-        }
-        Ok(())
-    }
-
-    /// Whether no saved state, no snapshot that is being written, and no listed CID needs the file of `key`.
-    fn is_unneeded(&self, key: &Key) -> io::Result<bool> {
-        let multihash = multihash_of(key);
-        let is_in_saved_state = self.removals.unsaved.contains(&multihash) || self.removals.saving.contains(&multihash);
-        Ok(!is_in_saved_state && !self.list.needs_multihash(key)?)
-    }
-
-    /// Returns the next deleted keys to consider for file removal. A key whose file is still needed is considered again
-    /// after the other CID that needs it is deleted, or the snapshot that needs it is released.
-    fn next_candidates(&mut self) -> io::Result<Vec<Key>> {
         if self.removals.saved.has_overflowed {
             self.removals.saved = BoundedMultihashSet::default();
             self.removals.request_scan();
         }
-        if let Some(RemovalScan { after }) = self.removals.scan.take() {
-            let page = self.list.rows.page(KeySet::Deleted, after.as_ref(), PAGE_KEYS)?;
-            self.removals.scan = page.next.map(|next| RemovalScan { after: Some(next) });
-            return Ok(page.keys);
+        let look_up = if let Some(RemovalScan { after }) = &self.removals.scan {
+            LookUp::DeletedPage { after: after.clone() }
+        } else {
+            LookUp::DeletedFiles(
+                core::iter::from_fn(|| self.removals.saved.known.pop_first()).take(PAGE_KEYS).collect(),
+            )
+        };
+        effects.push(look_up.into());
+    }
+
+    /// Looks up the files that the user wants deleted, unless they may be the only copies of blocks.
+    pub(super) fn find_untracked_files(&self, keys: Vec<Key>) -> Effect<Block, Waiter> {
+        if self.ownership.record.is_adopting {
+            Action::RefuseRemoval(RemovalRefusal::AdoptionUnfinished).into()
+        } else if !self.ownership.record.may_delete_untracked {
+            Action::RefuseRemoval(RemovalRefusal::NotGivenUp).into()
+        } else {
+            LookUp::UntrackedFiles(keys).into()
         }
+    }
+
+    pub(super) fn remove_page(
+        &mut self,
+        files: Vec<FileFacts>,
+        next: Option<Key>,
+        effects: &mut Effects<Block, Waiter>,
+    ) {
+        self.removals.scan = next.map(|next| RemovalScan { after: Some(next) });
+        self.remove_unneeded(RemovalReason::Deleted, files, effects);
+    }
+
+    /// Deletes those of `files` that no listed CID, no snapshot that is being written, and no saved state needs.
+    pub(super) fn remove_unneeded(
+        &mut self,
+        reason: RemovalReason,
+        files: Vec<FileFacts>,
+        effects: &mut Effects<Block, Waiter>,
+    ) {
         let mut keys = Vec::new();
-        while keys.len() < PAGE_KEYS
-            && let Some(multihash) = self.removals.saved.known.pop_first()
-        {
-            for alias in self.list.aliases(&multihash) {
-                if self.list.rows.contains(KeySet::Deleted, &alias)? {
-                    keys.push(alias);
+        for FileFacts { key, user } in files {
+            if user.is_none() && !self.may_be_in_saved_state(&key) {
+                if reason == RemovalReason::Deleted {
+                    self.pending_writes.remove(&key);
                 }
+                keys.push(key);
+                continue;
+            }
+            match (reason, user) {
+                (RemovalReason::Deleted, Some(FileUser::ListedKey)) => {
+                    effects.push(LookUp::DeletedRow(key, DeletedRowChange::Cancel).into());
+                }
+                // The file is deleted later, once the snapshot or the saved state no longer needs it.
+                (RemovalReason::Untracked, None | Some(FileUser::Snapshot)) => {
+                    effects.push(LookUp::DeletedRow(key, DeletedRowChange::Add).into());
+                }
+                (RemovalReason::Deleted, None | Some(FileUser::ListedAlias | FileUser::Snapshot))
+                | (RemovalReason::Untracked, Some(FileUser::ListedKey | FileUser::ListedAlias)) => {}
             }
         }
-        Ok(keys)
+        self.note_removal();
+        if !keys.is_empty() {
+            let ticket = self.writes.issue(OpenWrite::Removal(keys.clone()));
+            effects.push(Action::Write(ticket, StoreWrite::DeleteFiles(reason, keys)).into());
+        }
     }
-}
 
-/// The tracker's state when a save of the block list began, to be passed to `saved` once it succeeds.
-pub(crate) struct StartedListSave {
-    ends_start: bool,
-    removal_events: u64,
+    fn may_be_in_saved_state(&self, key: &Key) -> bool {
+        let multihash = multihash_of(key);
+        self.removals.unsaved.contains(&multihash) || self.removals.saving.contains(&multihash)
+    }
+
+    pub(super) fn end_removal(&mut self, keys: Vec<Key>, result: &WriteResult, effects: &mut Effects<Block, Waiter>) {
+        self.note_removal();
+        if !matches!(result, WriteResult::Done { .. }) {
+            return;
+        }
+        // Keep a key in the deleted set if its file may exist after all: a block that was put again meanwhile may get a
+        // new file, and an unrecognised store may be standing in for an unmounted volume that still has the file.
+        let gone = keys.into_iter().filter(|key| !self.is_pending(key) && self.ownership.is_recognised());
+        effects.extend(gone.map(|key| LookUp::DeletedRow(key, DeletedRowChange::Finish).into()));
+        if let Some(schedule) = &mut self.schedule {
+            schedule.end_pause(StoreJob::Store);
+        }
+    }
+
+    pub(super) fn change_deleted_row(
+        &mut self,
+        key: &Key,
+        change: DeletedRowChange,
+        row: Presence,
+        effects: &mut Effects<Block, Waiter>,
+    ) {
+        let wanted = if change == DeletedRowChange::Add { Presence::Present } else { Presence::Absent };
+        if row != wanted {
+            self.set_row(CopySet::Deleted, key, wanted, effects);
+            self.removals.has_stale_rows |= change == DeletedRowChange::Finish && self.has_saved_lists;
+        }
+    }
+
+    pub(super) fn is_removing(&self) -> bool {
+        self.writes.values().any(|write| matches!(write, OpenWrite::Removal(_)))
+    }
+
+    /// Notes the start or the end of a removal in the running reads and saves.
+    fn note_removal(&mut self) {
+        self.reads.values_mut().for_each(|read| read.overlaps_removal = true);
+        self.saves.values_mut().for_each(|save| save.overlaps_removal = true);
+    }
 }

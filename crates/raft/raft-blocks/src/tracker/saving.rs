@@ -6,105 +6,115 @@
 
 use core::time::Duration;
 use std::collections::BTreeSet;
-use std::io;
 
-use crate::backend::{BlockStoreBackend, block_of};
-use crate::key::Key;
-use crate::rows::FrozenRowLayers;
-use crate::rows::map::RowRange;
-use crate::tracker::state::{BlockTracker, UnflushedWrites};
+use crate::tracker::BlockTracker;
+use crate::tracker::effect::{Action, SavedPendingBlocks};
+use crate::tracker::event::{FlushResult, SaveResult};
+use crate::tracker::state::pending_writes::QueuePosition;
+use crate::tracker::state::{OpenFlush, OpenSave, StartupPhase};
+use crate::tracker::ticket::Ticket;
 
-/// The repairs and block list changes that a running flush of the store covers.
-pub(crate) struct StartedFlush {
-    repairs: u64,
-    /// The block list changes to write to the table once the store is flushed.
-    pub(crate) rows: Option<FrozenRowLayers>,
-}
-
-impl<B: BlockStoreBackend> BlockTracker<B> {
-    pub(super) fn load_pending(&mut self) -> io::Result<()> {
-        for (key, bytes) in self.list.rows.all_pairs(RowRange::PendingWrites)? {
-            let key = Key::new(&key);
-            // Queue the saved block for writing to the store, unless its bytes are damaged. The startup check then
-            // finds the skipped block missing from the store, and has it repaired.
-            if let Ok(block) = block_of::<B>(&key, bytes.into()) {
-                self.add_pending(&key, block)?;
-            }
-            self.unflushed.in_table.insert(key);
-        }
-        Ok(())
-    }
-
-    pub(super) fn count_unflushed(&mut self, blocks: &[B::Block]) {
-        let bytes: usize = blocks.iter().map(|block| B::bytes(block).len()).sum();
+impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
+    pub(super) const fn count_unflushed(&mut self, blocks: usize, bytes: usize) {
         self.unflushed.bytes = self.unflushed.bytes.saturating_add(bytes);
-        self.unflushed.blocks = self.unflushed.blocks.saturating_add(blocks.len());
+        self.unflushed.blocks = self.unflushed.blocks.saturating_add(blocks);
     }
 
-    /// Seals the current state of the block list, so that the next flush writes it to the table.
-    pub(crate) fn seal(&mut self) -> io::Result<()> {
-        self.unflushed.sealed_mark = self.pending_mark();
-        self.list.seal()
+    /// The number of blocks in the state *repaired*.
+    pub(super) fn unflushed_repairs(&self) -> u64 {
+        self.unflushed.repairs + self.flushes.values().map(|flush| flush.repairs).sum::<u64>()
     }
 
-    /// Seals the replicated block list's write buffer if it is full. In the middle of a transaction, this is allowed
-    /// only for a snapshot restore, since the next start repeats an interrupted restore.
-    pub(crate) fn limit_rows(&mut self, is_restoring: bool) -> io::Result<()> {
-        let rows = &self.list.rows;
-        if rows.is_buffer_full() && (is_restoring || !rows.has_uncommitted()) { self.seal() } else { Ok(()) }
+    pub(super) const fn sealed(&mut self) {
+        self.unflushed.sealed_at = self.pending_writes.end;
+        self.unflushed.sealed_buffers += 1;
     }
 
     /// Whether the store should be flushed. The thresholds are low, because a large flush would delay the Raft log's
     /// syncs, and so cause elections.
-    pub(crate) fn is_flush_due(&self) -> bool {
-        let UnflushedWrites { bytes, blocks, repairs, .. } = self.unflushed;
-        let is_large = bytes >= UNFLUSHED_BYTES_MAX || blocks.max(repairs as usize) >= UNFLUSHED_BLOCKS_MAX;
-        self.is_durable && is_large || self.list.rows.sealed_buffers() > 0
+    pub(super) fn is_flush_due(&self) -> bool {
+        let bytes = self.unflushed.bytes;
+        let blocks = self.unflushed.blocks.max(self.unflushed_repairs() as usize);
+        let is_large = bytes >= UNFLUSHED_BYTES_MAX || blocks >= UNFLUSHED_BLOCKS_MAX;
+        self.is_durable && is_large || self.unflushed.sealed_buffers > 0
     }
 
     /// Whether the caller must flush before it continues, because no background task will, or because too many sealed
     /// write buffers are in memory.
     pub(crate) fn must_flush(&self) -> bool {
-        self.is_flush_due() && (self.schedule.is_none() || self.list.rows.sealed_buffers() > SEALED_BUFFERS_MAX)
+        self.is_flush_due() && (self.schedule.is_none() || self.unflushed.sealed_buffers > SEALED_BUFFERS_MAX)
     }
 
-    /// The backpressure delay after applying `commands` commands: the longest time to wait for a running flush.
-    pub(crate) fn pause_for(&self, commands: usize) -> Duration {
-        backpressure(self.list.rows.sealed_buffers(), commands)
-    }
-
-    /// The write queue's mark when the state was last sealed. Blocks queued before it should reach the store before the
-    /// next flush; otherwise their bytes must be saved in the table.
-    pub(crate) const fn sealed_mark(&self) -> u64 {
-        self.unflushed.sealed_mark
-    }
-
-    /// Records the start of a flush, and returns what it covers. Call it before flushing the store. Only one flush runs
-    /// at a time, and none follows a failed one.
-    pub(crate) fn begin_flush(&mut self) -> StartedFlush {
+    /// Starts a flush, unless one is running. The store has been offered the pending blocks before `offered`.
+    pub(super) fn begin_flush(&mut self, offered: QueuePosition) -> Option<Action<Block, Waiter>> {
+        if !self.flushes.is_empty() {
+            return None;
+        }
+        let sealed_buffers = self.unflushed.sealed_buffers;
+        if sealed_buffers > 0 && offered < self.unflushed.sealed_at {
+            return Some(Action::StoreBeforeFlush(self.unflushed.sealed_at));
+        }
         self.unflushed.bytes = 0;
         self.unflushed.blocks = 0;
-        let mut rows = self.list.rows.sealed_rows();
-        if let Some(rows) = &mut rows {
-            let pending =
-                BTreeSet::from_iter(self.pending_writes.before(self.unflushed.sealed_mark).map(|(key, _)| key.clone()));
-            for key in pending.symmetric_difference(&self.unflushed.in_table) {
-                rows.set_pending(
-                    key,
-                    self.pending_writes.get(key).filter(|_| pending.contains(key)).map(B::bytes).cloned(),
-                );
-            }
-            rows.is_extended |= !pending.is_empty();
-            self.unflushed.in_table = pending;
-        }
-        StartedFlush { repairs: self.unflushed.repairs, rows }
+        let repairs = core::mem::take(&mut self.unflushed.repairs);
+        let pending = (sealed_buffers > 0).then(|| self.keep_unstored_blocks());
+        Some(Action::Flush { ticket: self.flushes.issue(OpenFlush { repairs, sealed_buffers }), pending })
     }
 
-    /// Records that the store is flushed, and that the sealed block list changes are written to the table.
-    pub(crate) fn flushed(&mut self, flush: &StartedFlush) {
-        self.unflushed.repairs -= flush.repairs;
-        if let Some(rows) = &flush.rows {
-            self.list.rows.forget(rows);
+    /// Invariant 2, no member gives a copy up: a block that the sealed state lists, and that the flush doesn't cover
+    /// because it is still pending, is saved with that state.
+    fn keep_unstored_blocks(&mut self) -> SavedPendingBlocks<Block> {
+        let pending =
+            BTreeSet::from_iter(self.pending_writes.before(self.unflushed.sealed_at).map(|(key, _)| key.clone()));
+        let mut changes = Vec::new();
+        for key in pending.symmetric_difference(&self.unflushed.in_table) {
+            let block = self.pending_writes.get(key).filter(|_| pending.contains(key));
+            changes.push((key.clone(), block.cloned()));
+        }
+        self.unflushed.in_table = pending;
+        SavedPendingBlocks { changes, has_any: !self.unflushed.in_table.is_empty() }
+    }
+
+    /// Ends a flush. If it has succeeded, the *repaired* blocks that it covers are now *stored*.
+    pub(super) fn end_flush(&mut self, ticket: Ticket, result: FlushResult) {
+        let Some(flush) = self.flushes.redeem(ticket) else { return };
+        match result {
+            FlushResult::Flushed => self.unflushed.sealed_buffers -= flush.sealed_buffers,
+            FlushResult::Failed => self.unflushed.repairs += flush.repairs,
+        }
+    }
+
+    /// Whether a saved state may list a block that has been deleted since.
+    pub(super) fn has_unsaved_deletes(&self) -> bool {
+        !self.removals.unsaved.is_empty() || !self.removals.saving.is_empty()
+    }
+
+    pub(super) fn is_save_due(&self) -> bool {
+        self.stage == StartupPhase::Saving || self.has_unsaved_deletes() || self.removals.has_stale_rows
+    }
+
+    /// Starts a save of the member's state. It takes over the deletes of any earlier save that hasn't succeeded.
+    pub(super) fn begin_save(&mut self) -> Action<Block, Waiter> {
+        self.removals.saving.append(core::mem::take(&mut self.removals.unsaved));
+        self.saves.values_mut().for_each(|earlier| earlier.is_superseded = true);
+        let ends_start = self.stage == StartupPhase::Saving;
+        Action::Save(self.saves.issue(OpenSave { ends_start, overlaps_removal: false, is_superseded: false }))
+    }
+
+    pub(super) fn end_save(&mut self, ticket: Ticket, result: SaveResult) {
+        let Some(save) = self.saves.redeem(ticket).filter(|save| !save.is_superseded) else { return };
+        match result {
+            SaveResult::Saved => {
+                self.removals.saved.append(core::mem::take(&mut self.removals.saving));
+                self.removals.has_stale_rows &= save.overlaps_removal;
+                if save.ends_start && self.stage == StartupPhase::Saving {
+                    self.stage = StartupPhase::Ready;
+                }
+            }
+            // The files are deleted all the same, since that may be the only way to make space, and the log has their
+            // deletes.
+            SaveResult::NoSpace => self.removals.saved.append(core::mem::take(&mut self.removals.saving)),
+            SaveResult::Failed => {}
         }
     }
 }

@@ -1,54 +1,19 @@
-//! The data of the block tracker. Only the tracker's modules change it.
+//! The parts of the block tracker's state. Only the tracker's modules change them.
 
-pub(super) mod ownership;
-pub(super) mod pending_writes;
+pub(crate) mod ownership;
+pub(crate) mod pending_writes;
 pub(super) mod removals;
-pub(super) mod schedule;
+pub(crate) mod schedule;
 
 use std::collections::BTreeSet;
-use std::io;
 
-use crate::backend::BlockStoreBackend;
 use crate::key::Key;
-use crate::list::BlockList;
-use crate::tracker::queue::RepairQueue;
-use crate::tracker::state::ownership::StoreOwnership;
-use crate::tracker::state::pending_writes::PendingWrites;
-use crate::tracker::state::removals::PendingBlockRemovals;
-use crate::tracker::state::schedule::JobSchedule;
-
-pub(crate) struct BlockTracker<B: BlockStoreBackend> {
-    pub(super) list: BlockList,
-    /// Whether the store outlasts the process.
-    pub(super) is_durable: bool,
-    /// Whether the member's saved states list the blocks without containing their bytes, and so depend on the files in
-    /// the store.
-    pub(super) has_saved_lists: bool,
-    pub(super) stage: StartupPhase,
-    pub(super) install: RestorePhase,
-    pub(super) ownership: StoreOwnership,
-    pub(super) pending_writes: PendingWrites<B::Block>,
-    pub(super) unflushed: UnflushedWrites,
-    pub(super) removals: PendingBlockRemovals,
-    pub(super) queue: RepairQueue,
-    /// The timing of background jobs; `None` while no background task runs.
-    pub(super) schedule: Option<JobSchedule>,
-    /// The number of the current inquiry: a round of asking all members for the missing blocks, to find out which are
-    /// lost.
-    pub(super) inquiry: u64,
-    /// The number of snapshot restores since the start.
-    pub(super) restores: u64,
-    /// Whether the store had no space for the last fetched block.
-    pub(super) has_refused_fetched: bool,
-    pub(super) last_error: Option<StoreError>,
-    /// A counter that increases whenever the member gets closer to having all blocks.
-    pub(super) progress: u64,
-    /// The number of missing blocks that were fetched since the start.
-    pub(super) repaired: u64,
-}
+use crate::tracker::event::ReadPurpose;
+use crate::tracker::facts::{SizedBlock, StoreFault};
+use crate::tracker::state::pending_writes::QueuePosition;
 
 /// The phase that the member's block store has reached since the member started.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum StartupPhase {
     /// The member is applying the entries that were committed before its start. `needs_check` says whether the store
     /// must then be checked for every listed block, as after loading a saved copy of the replicated block list.
@@ -66,7 +31,7 @@ pub(super) enum StartupPhase {
 }
 
 /// The progress of restoring a snapshot.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum RestorePhase {
     /// The block list is being replaced by the snapshot's, and still contains a part of the old list.
     Listing,
@@ -75,25 +40,75 @@ pub(super) enum RestorePhase {
     Finished,
 }
 
-/// An error of the store that didn't stop the member.
-pub(super) struct StoreError {
-    pub(super) key: Key,
-    pub(super) error: io::Error,
+/// The last error of the store that didn't stop the member.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct StoreError {
+    pub(crate) key: Key,
+    pub(crate) fault: StoreFault,
+    /// Whether the block is missing now.
+    pub(super) is_missing: bool,
     /// Whether the store can't read the block although it was fetched and put again.
     pub(super) is_unrepairable: bool,
 }
 
-/// Counts the store's writes since the last flush began, and tracks which not yet stored blocks are saved in the table.
-#[derive(Default)]
+/// What has been written or sealed since the last flush began.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct UnflushedWrites {
     pub(super) bytes: usize,
     pub(super) blocks: usize,
-    /// The number of repaired blocks that aren't flushed yet. No log entry could restore them, so they count as missing
-    /// until a flush has ended.
+    /// The number of repaired blocks that no flush covers yet. No log entry could restore them, so they count as
+    /// missing until a flush has ended.
     pub(super) repairs: u64,
-    /// The value of `pending_mark` when the block list was last sealed.
-    pub(super) sealed_mark: u64,
+    /// The number of the block list's sealed write buffers that aren't in the table yet, even if a flush is writing them.
+    pub(super) sealed_buffers: usize,
+    /// The end of the queue of pending blocks when the block list was last sealed.
+    pub(super) sealed_at: QueuePosition,
     /// The blocks whose bytes are saved in the table, or will be by the running flush, because they weren't in the
     /// store yet.
     pub(super) in_table: BTreeSet<Key>,
+}
+
+/// A running call that changes the store.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) enum OpenWrite<Block> {
+    Pending { keys: Vec<Key>, bytes: usize },
+    Fetched(Vec<(Key, SizedBlock<Block>)>),
+    Removal(Vec<Key>),
+}
+
+/// A running read of the store, and what has happened meanwhile that limits what it proves.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct OpenRead {
+    pub(super) purpose: ReadPurpose,
+    /// Whether the member was catching up or identifying its store at the start, or has been restoring a snapshot.
+    pub(super) is_unsettled: bool,
+    /// Whether files were being deleted at any time during the read.
+    pub(super) overlaps_removal: bool,
+}
+
+/// What a running flush covers.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct OpenFlush {
+    pub(super) repairs: u64,
+    pub(super) sealed_buffers: usize,
+}
+
+/// A running save of the member's state.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct OpenSave {
+    /// Whether the save has the result of the startup check.
+    pub(super) ends_start: bool,
+    /// Whether a removal of files has begun or ended meanwhile, so that the save may still have their keys.
+    pub(super) overlaps_removal: bool,
+    /// Whether a later save has taken over this one's deletes.
+    pub(super) is_superseded: bool,
+}
+
+/// A running step of the startup check.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct OpenCheck {
+    /// The last key of the step; `None` for the last step.
+    pub(super) next: Option<Key>,
+    /// Whether the check has to begin again, so that this step doesn't count.
+    pub(super) is_outdated: bool,
 }

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use cid::Cid;
 
 use crate::backend::BlockEffect;
+use crate::owner::ListChange;
 use crate::state::dry_run::DryRunState;
 use crate::state::transaction::ErasedBlocks;
 use crate::{ByMultihash, CidBlocks, CidCommand, cid_of};
@@ -44,7 +45,7 @@ pub(crate) fn holds_and_deletes_reply_as_in_the_real_run() {
                 2..4 => _ = blocks.apply(CidCommand::put(name, Bytes::from_static(BYTES)).unwrap()),
                 4..7 => _ = blocks.change_block(&name, BlockEffect::Put((name, Bytes::from_static(BYTES)))).unwrap(),
                 7 => blocks.set_entry(b"key", Some(Vec::new())).unwrap(),
-                _ => blocks.0.tracker.write().record_holds().unwrap(),
+                _ => blocks.0.owner.change_list(ListChange::RecordHolds).unwrap(),
             }
         }
         let predicted = replies(&DryRunState::over(&blocks), seed + 1_000);

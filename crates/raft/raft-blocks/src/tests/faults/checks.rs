@@ -23,7 +23,7 @@ pub(super) struct Process {
 
 impl Process {
     fn has(&self, number: u32, cid: &Cid) -> bool {
-        has(&self.store, number, cid) || self.replica.tracker.read().pending_block(&key(cid)).is_some()
+        has(&self.store, number, cid) || self.replica.view().pending_block(&key(cid)).is_some()
     }
 }
 

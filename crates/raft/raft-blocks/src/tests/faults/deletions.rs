@@ -40,13 +40,13 @@ impl<A: TestApp> Nemesis<'_, A> {
         process.store.0.lock().before_delete = Some(Box::new(move |file, bytes, is_readable| {
             let Some(number) = number_in(file, bytes) else { return };
             let replica = replica.upgrade().unwrap();
-            let copies = replica.tracker.read();
-            let is_held = copies.list().aliases(&key(file)).any(|alias| copies.pending_block(&alias).is_some());
+            let copies = replica.owner.inspect();
+            let is_held = copies.list.aliases(&key(file)).any(|alias| copies.tracker.pending_block(&alias).is_some());
             if is_held && !is_readable {
                 return;
             }
             let mut deletions = deletions.lock();
-            if copies.list().first_alias(KeySet::Listed, &key(file)).unwrap().is_some() {
+            if copies.list.first_alias(KeySet::Listed, &key(file)).unwrap().is_some() {
                 deletions.of_listed_blocks.push((id, number));
             }
             let capture =
@@ -77,10 +77,11 @@ impl<A: TestApp> Nemesis<'_, A> {
         }
         let check = |app: &A| {
             let blocks = app.cid_blocks();
-            let copies = blocks.0.tracker.read();
+            let view = blocks.0.view();
             for (number, file) in &moment.files {
-                for alias in copies.list().aliases(&key(file)) {
-                    let is_needed = copies.list().has(&alias).unwrap() && copies.expects_file(&alias).unwrap();
+                let aliases = Vec::from_iter(blocks.0.owner.inspect().list.aliases(&key(file)));
+                for alias in aliases {
+                    let is_needed = view.is_listed(&alias).unwrap() && view.expects_file(&alias).unwrap();
                     assert!(!is_needed, "member {id} has deleted block {number}, which its saved state lists");
                 }
             }

@@ -335,8 +335,7 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
                 }
                 self.group.crash(id).await;
                 // `CidStore::flush` demands this of a store that is opened. Logged puts would also survive without it.
-                let had_repairs =
-                    self.processes.borrow()[&id].replica.tracker.read().report().health.missing != Some(0);
+                let had_repairs = self.processes.borrow()[&id].replica.view().report().health.missing != Some(0);
                 if had_repairs || !store.0.lock().replaces_copies {
                     store.evict_cache(|| *OUTCOMES.choose(&mut self.rng).unwrap());
                 }
@@ -417,7 +416,9 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
                 self.watch_deletions(id, &process);
                 let earlier = self.processes.borrow_mut().insert(id, process);
                 // A list in memory is gone, and with it the deletes of an unfinished install.
-                if self.group.tables.is_none() && earlier.is_some_and(|it| it.replica.tracker.read().is_restoring()) {
+                if self.group.tables.is_none()
+                    && earlier.is_some_and(|it| it.replica.owner.inspect().tracker.is_restoring())
+                {
                     self.untidy.insert(id);
                 }
                 let options =
@@ -426,7 +427,7 @@ impl<'a, A: TestApp> Nemesis<'a, A> {
                     self.handle_stop(id, &error);
                 }
                 // A catch-up then leaves the files that the earlier process has stored since its last saved state.
-                if self.processes.borrow()[&id].replica.tracker.read().record().protects_untracked() {
+                if self.processes.borrow()[&id].replica.view().record().protects_untracked() {
                     self.untidy.insert(id);
                 }
             }

@@ -45,7 +45,7 @@ impl<A: TestApp> Nemesis<'_, A> {
 
     fn members_with_holds(&self) -> usize {
         let processes = self.processes.borrow();
-        processes.values().filter(|process| process.replica.tracker.read().list().rules().holds.is_some()).count()
+        processes.values().filter(|process| process.replica.view().rules().rules.holds.is_some()).count()
     }
 
     /// The fingerprints contain the lists, the holds and the logic's state. A member that lags isn't compared yet.

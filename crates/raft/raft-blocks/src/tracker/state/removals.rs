@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::key::Key;
 
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct PendingBlockRemovals {
     /// The blocks deleted since the last save of the member's state began.
     pub(crate) unsaved: BoundedMultihashSet,
@@ -16,17 +17,15 @@ pub(crate) struct PendingBlockRemovals {
     /// Whether the saved state still lists already removed files as due for removal. The next start would delete them
     /// again, even if someone has put them back in order to adopt them.
     pub(crate) has_stale_rows: bool,
-    /// A counter that is incremented when a removal of files begins, and again when it ends. It is odd while one is
-    /// running.
-    pub(crate) events: u64,
 }
 
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct RemovalScan {
     pub(crate) after: Option<Key>,
 }
 
 /// A set of multihashes with a size limit. Once it has overflowed, `contains` returns true for every multihash.
-#[derive(Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct BoundedMultihashSet {
     pub(crate) known: BTreeSet<Key>,
     pub(crate) has_overflowed: bool,
@@ -62,15 +61,7 @@ impl PendingBlockRemovals {
             saved: BoundedMultihashSet::default(),
             scan: Some(RemovalScan { after: None }),
             has_stale_rows: false,
-            events: 0,
         }
-    }
-
-    /// Records that `key` was removed from the block list. With `needs_save`, its file must stay until the member has
-    /// saved its state.
-    pub(crate) fn add(&mut self, key: &Key, needs_save: bool) {
-        let set = if needs_save { &mut self.unsaved } else { &mut self.saved };
-        set.insert(multihash_of(key));
     }
 
     pub(crate) fn request_scan(&mut self) {

@@ -3,10 +3,8 @@
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use tokio::time::Instant;
-
 /// A kind of background work on the store. Batches of repairs run concurrently with these jobs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) enum StoreJob {
     /// Put pending blocks into the store.
     Store,
@@ -32,6 +30,13 @@ pub(crate) enum StoreJob {
     Retry,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum JobOutcome {
+    Done,
+    /// The job is repeated after a pause.
+    Failed,
+}
+
 pub(crate) const JOBS: [StoreJob; 11] = [
     StoreJob::Store,
     StoreJob::Remove,
@@ -46,12 +51,13 @@ pub(crate) const JOBS: [StoreJob; 11] = [
     StoreJob::Retry,
 ];
 
-#[derive(Default)]
+/// The timing of the jobs. All times count from the start of the background task.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct JobSchedule {
     /// When each running job began.
-    pub(crate) running: BTreeMap<StoreJob, Instant>,
+    pub(crate) running: BTreeMap<StoreJob, Duration>,
     /// When each job may run again.
-    pub(crate) pauses: BTreeMap<StoreJob, Instant>,
+    pub(crate) pauses: BTreeMap<StoreJob, Duration>,
     /// The number of consecutive failures of each job.
     pub(crate) failures: BTreeMap<StoreJob, u32>,
 }
@@ -61,7 +67,7 @@ impl JobSchedule {
         self.pauses.remove(&job);
     }
 
-    pub(crate) fn is_free(&self, job: StoreJob, now: Instant) -> bool {
+    pub(crate) fn is_free(&self, job: StoreJob, now: Duration) -> bool {
         !self.running.contains_key(&job) && self.pauses.get(&job).is_none_or(|end| *end <= now)
     }
 
