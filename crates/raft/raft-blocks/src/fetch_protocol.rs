@@ -67,7 +67,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         let mut bytes = 0;
         for key in postcard::from_bytes::<Vec<Key>>(request).unwrap_or_default().iter().take(REPAIR_KEYS_MAX) {
             let mut block = None;
-            match self.find(key, ReadPurpose::Serve).unwrap_or(LocalBlockRead::Nothing(BlockAbsenceVerdict::Unknown)) {
+            match self.serve(key).unwrap_or(LocalBlockRead::Nothing(BlockAbsenceVerdict::Unknown)) {
                 LocalBlockRead::Block(found) => block = Some(B::bytes(&found).clone()),
                 LocalBlockRead::Nothing(BlockAbsenceVerdict::Confirmed) => denied.push(blocks.len()),
                 LocalBlockRead::Nothing(BlockAbsenceVerdict::Unconfirmed) => unconfirmed.push(blocks.len()),
@@ -98,11 +98,20 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         encoded.map(|()| response).unwrap_or_default().into()
     }
 
+    /// As [`find`](Self::find), for a peer. Only a denial needs a ticket, so the block is first read without one.
+    fn serve(&self, key: &Key) -> io::Result<LocalBlockRead<B::Block>> {
+        match self.wait_for_read(self.lookup(key)).ok_or_else(|| self.note_hanging_read(key))? {
+            Ok(Some(block)) => Ok(LocalBlockRead::Block(block)),
+            Ok(None) | Err(_) => self.find(key, ReadPurpose::Serve),
+        }
+    }
+
     /// Reads and verifies this member's copy of a block. If there is none, the result says how certain that absence is.
     pub(crate) fn find(&self, key: &Key, purpose: ReadPurpose) -> io::Result<LocalBlockRead<B::Block>> {
         let Some(Action::Read(ticket)) = self.owner.handle(Event::ReadRequested(purpose))? else {
             return Ok(LocalBlockRead::Nothing(BlockAbsenceVerdict::Unknown));
         };
+        let running = self.owner.guard(Event::ReadEnded { ticket, key: key.clone(), result: ReadResult::Failed });
         let found = self.wait_for_read(self.lookup(key));
         let result = match found {
             Some(Ok(Some(_))) => ReadResult::Intact,
@@ -113,7 +122,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
                 ReadResult::Failed
             }
         };
-        let action = self.owner.handle(Event::ReadEnded { ticket, key: key.clone(), result })?;
+        let action = running.end(Event::ReadEnded { ticket, key: key.clone(), result })?;
         if let Some(Action::Deny(absence)) = action {
             let is_doubtful = absence == BlockAbsenceVerdict::Confirmed && !self.still_has_label();
             return Ok(LocalBlockRead::Nothing(if is_doubtful { BlockAbsenceVerdict::Unknown } else { absence }));

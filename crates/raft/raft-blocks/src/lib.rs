@@ -84,7 +84,7 @@
 //! | invariant | checked in |
 //! |---|---|
 //! | 1, 3 and 4 | `until_complete` in `blockraft-raft`, from each member's `blocks_until_complete`; Raft commits the puts |
-//! | 2 | `BlockTracker::keep_unstored_blocks`; `flush_pending` for a list in memory |
+//! | 2 | `BlockTracker::unstored_blocks`; `flush_pending` for a list in memory |
 //! | 5 | `BlockTracker::conclude`, from each member's `BlockTracker::end_read` |
 //! | 6 | `OwnerTurn::is_void`, after `status_in_list` has skipped deleted blocks |
 //!

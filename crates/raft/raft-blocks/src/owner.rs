@@ -1,16 +1,15 @@
 //! The owner of the [block tracker](crate::tracker) and the [block list](crate::list). It looks up the facts that the
 //! tracker needs, and performs the tracker's changes to the rows.
 //!
-//! One lock protects both, in three modes:
-//!
-//! | mode | holder | calls the table |
+//! | caller | excludes | calls the table while it does |
 //! |---|---|---|
-//! | upgradable | an [`OwnerTurn`] or a [scan](scans), one at a time | yes |
-//! | exclusive | [`OwnerTurn::step`], for one change in memory | no |
-//! | shared | the [`BlockView`], for one look at memory | no |
+//! | an [`OwnerTurn`], which makes changes | other turns, and scans | yes |
+//! | one [step](OwnerTurn::step) of a turn | the view too | no |
+//! | a [scan](scans) | turns | yes |
+//! | the [`BlockView`], for one look at memory | steps | no |
 //!
-//! An upgradable lock doesn't exclude shared ones, so a reader of the view never waits for another caller's disk access.
-//! The store is never called under this lock.
+//! A get uses only the view, and [posts](BlockOwner::post) what it finds. So it never waits here for another caller's
+//! disk access. The store is never called under these locks.
 
 mod commands;
 mod look_ups;
@@ -22,7 +21,7 @@ use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use parking_lot::{RwLock, RwLockUpgradableReadGuard};
+use parking_lot::{Mutex, RwLock, RwLockUpgradableReadGuard, RwLockWriteGuard};
 
 pub(crate) use self::commands::{BlockCommand, ListChange};
 use self::view::BlockView;
@@ -41,7 +40,11 @@ use crate::tracker::state::pending_writes::QueuePosition;
 use crate::tracker::ticket::Ticket;
 
 pub(crate) struct BlockOwner<B: BlockStoreBackend> {
+    /// Held exclusively by a turn, and shared by scans. Take it before `state`.
+    turns: RwLock<()>,
     state: RwLock<OwnedState<B>>,
+    /// The events that were [posted](Self::post), and that the next turn handles first.
+    inbox: Mutex<Vec<TrackerEvent<B>>>,
     /// Whether the block list is in a table, and not in memory.
     pub(crate) has_table: bool,
     pub(crate) list_failure: Arc<TableFailure>,
@@ -77,6 +80,8 @@ impl<B: BlockStoreBackend> BlockOwner<B> {
             has_table: list.rows.has_table(),
             list_failure: Arc::clone(&list.rows.failure),
             gauge: Arc::clone(&list.rows.gauge),
+            turns: RwLock::new(()),
+            inbox: Mutex::default(),
             state: RwLock::new(OwnedState { tracker, list, inquiries: 0, effects: Vec::new() }),
         }
     }
@@ -87,7 +92,7 @@ impl<B: BlockStoreBackend> BlockOwner<B> {
 
     /// Passes an event to the tracker, and returns what the tracker wants of the caller. Fails if the list does.
     pub(crate) fn handle(&self, event: TrackerEvent<B>) -> io::Result<Option<TrackerAction<B>>> {
-        OwnerTurn(self.state.upgradable_read()).run([], event)
+        self.with_turn(|turn| turn.run([], event))
     }
 
     /// As [`handle`](Self::handle), for a caller that can't fail. A failure of the list is permanent, so the next
@@ -96,58 +101,111 @@ impl<B: BlockStoreBackend> BlockOwner<B> {
         self.handle(event).ok()?
     }
 
+    /// As [`tell`](Self::tell), but doesn't wait for a turn or a scan that is running. The tracker gets the event when
+    /// that ends, and before any later event.
+    pub(crate) fn post(&self, event: TrackerEvent<B>) {
+        self.inbox.lock().push(event);
+        self.handle_posted();
+    }
+
+    /// Returns a guard that sends the event `failure`, unless the operation that it reports on is ended through the
+    /// guard. So a ticket comes back even if the store panics.
+    pub(crate) const fn guard(&self, failure: TrackerEvent<B>) -> RunningOperation<'_, B> {
+        RunningOperation { owner: self, failure: Some(failure) }
+    }
+
     /// Applies a command, whose block must already be verified, and returns its reply.
     pub(crate) fn apply(&self, key: &Key, command: BlockCommand<B::Block>) -> io::Result<bool> {
-        OwnerTurn(self.state.upgradable_read()).apply(key, command)
+        self.with_turn(|turn| turn.apply(key, command))
     }
 
     pub(crate) fn change_list(&self, change: ListChange<'_, B::Block>) -> io::Result<()> {
-        OwnerTurn(self.state.upgradable_read()).change_list(change)
+        self.with_turn(|turn| turn.change_list(change))
     }
 
     /// Creates a frozen view of the list, which lasts until [`ListChange::ReleaseView`].
     pub(crate) fn freeze(&self, content: ViewContent) -> FrozenView {
-        let mut turn = OwnerTurn(self.state.upgradable_read());
-        turn.edit(ListEdit::Freeze(content));
-        let list = &turn.0.list;
-        FrozenView { number: list.newest_view(), count: list.count(), rules: list.rules().clone() }
+        self.with_turn(|turn| {
+            turn.edit(ListEdit::Freeze(content));
+            let list = &turn.state.list;
+            FrozenView { number: list.newest_view(), count: list.count(), rules: list.rules().clone() }
+        })
     }
 
     /// Seals the list's write buffer if it is full, and returns the work that is due then.
     pub(crate) fn limit_rows(&self, moment: SealMoment) -> io::Result<DueWork> {
-        let mut turn = OwnerTurn(self.state.upgradable_read());
-        let rows = &turn.0.list.rows;
-        if rows.is_buffer_full() && (moment == SealMoment::Restore || !rows.has_uncommitted()) {
-            turn.seal()?;
-        } else if moment == SealMoment::Restore {
-            return Ok(DueWork::default());
-        }
-        Ok(DueWork { must_flush: turn.0.tracker.must_flush(), has_waiting_work: turn.0.tracker.has_waiting_work() })
+        self.with_turn(|turn| {
+            let rows = &turn.state.list.rows;
+            if rows.is_buffer_full() && (moment == SealMoment::Restore || !rows.has_uncommitted()) {
+                turn.seal()?;
+            } else if moment == SealMoment::Restore {
+                return Ok(DueWork::default());
+            }
+            Ok(DueWork {
+                must_flush: turn.state.tracker.must_flush(),
+                has_waiting_work: turn.state.tracker.has_waiting_work(),
+            })
+        })
     }
 
     /// Requests a flush, once the store has been offered the pending blocks before `offered`.
     pub(crate) fn begin_flush(&self, offered: QueuePosition) -> io::Result<FlushStep> {
-        let mut turn = OwnerTurn(self.state.upgradable_read());
-        let action = turn.run([], Event::FlushRequested { offered })?;
-        if let Some(Action::StoreBeforeFlush(position)) = action {
-            return Ok(FlushStep::Store(position));
-        }
-        let Some(Action::Flush { ticket, pending }) = action else {
-            return Err(io::Error::other("an earlier flush of the block store hasn't ended"));
-        };
-        let mut rows = turn.0.list.rows.sealed_rows();
-        if let Some((rows, pending)) = rows.as_mut().zip(pending) {
-            for (key, block) in pending.changes {
-                rows.set_pending(&key, block.as_ref().map(B::bytes).cloned());
+        self.with_turn(|turn| {
+            let action = turn.run([], Event::FlushRequested { offered })?;
+            if let Some(Action::StoreBeforeFlush(position)) = action {
+                return Ok(FlushStep::Store(position));
             }
-            rows.is_extended |= pending.has_any;
+            let Some(Action::Flush { ticket, pending }) = action else {
+                return Err(io::Error::other("an earlier flush of the block store hasn't ended"));
+            };
+            let mut rows = turn.state.list.rows.sealed_rows();
+            if let Some((rows, pending)) = rows.as_mut().zip(pending) {
+                for (key, block) in pending.changes {
+                    rows.set_pending(&key, block.as_ref().map(B::bytes).cloned());
+                }
+                rows.is_extended |= pending.has_any;
+            }
+            Ok(FlushStep::Flush(ticket, rows))
+        })
+    }
+
+    fn with_turn<T>(&self, work: impl FnOnce(&mut OwnerTurn<'_, B>) -> T) -> T {
+        let result = work(&mut self.begin_turn(self.turns.write()));
+        self.handle_posted();
+        result
+    }
+
+    /// Lets `read` see the list while no turn changes it.
+    fn scan<T>(&self, read: impl FnOnce(&BlockList) -> T) -> T {
+        let no_turn = self.turns.read();
+        let result = read(&self.state.read().list);
+        drop(no_turn);
+        self.handle_posted();
+        result
+    }
+
+    /// Handles the posted events, unless a turn or a scan is running. That one calls this function when it ends.
+    fn handle_posted(&self) {
+        while !self.inbox.lock().is_empty()
+            && let Some(exclusive) = self.turns.try_write()
+        {
+            drop(self.begin_turn(exclusive));
         }
-        Ok(FlushStep::Flush(ticket, rows))
+    }
+
+    fn begin_turn<'a>(&'a self, exclusive: RwLockWriteGuard<'a, ()>) -> OwnerTurn<'a, B> {
+        let mut turn = OwnerTurn { state: self.state.upgradable_read(), _exclusive: exclusive };
+        let posted = core::mem::take(&mut *self.inbox.lock());
+        for event in posted {
+            // A failure of the list is permanent, so the next command or job reports it.
+            drop(turn.run([], event));
+        }
+        turn
     }
 
     /// Gives a test access to the tracker and the list.
     #[cfg(test)]
-    pub(crate) fn inspect(&self) -> parking_lot::RwLockWriteGuard<'_, OwnedState<B>> {
+    pub(crate) fn inspect(&self) -> RwLockWriteGuard<'_, OwnedState<B>> {
         self.state.write()
     }
 }
@@ -158,6 +216,34 @@ pub(crate) type TrackerAction<B> = Action<<B as BlockStoreBackend>::Block, Repai
 /// The callback of a read that waits for a repair. It is called with the fetched block if the store had no space for
 /// it, can't read it back, or doesn't respond. Otherwise it is simply dropped when the repair attempt ends.
 pub(crate) type RepairWaiter = Box<dyn FnOnce(Bytes) + Send + Sync>;
+
+/// See [`BlockOwner::guard`].
+pub(crate) struct RunningOperation<'a, B: BlockStoreBackend> {
+    owner: &'a BlockOwner<B>,
+    failure: Option<TrackerEvent<B>>,
+}
+
+impl<B: BlockStoreBackend> RunningOperation<'_, B> {
+    /// Reports the operation's `result`.
+    pub(crate) fn end(mut self, result: TrackerEvent<B>) -> io::Result<Option<TrackerAction<B>>> {
+        self.failure = None;
+        self.owner.handle(result)
+    }
+
+    /// Reports the operation's result through a `change` to the list.
+    pub(crate) fn end_with(mut self, change: ListChange<'_, B::Block>) -> io::Result<()> {
+        self.failure = None;
+        self.owner.change_list(change)
+    }
+}
+
+impl<B: BlockStoreBackend> Drop for RunningOperation<'_, B> {
+    fn drop(&mut self) {
+        if let Some(failure) = self.failure.take() {
+            self.owner.tell(failure);
+        }
+    }
+}
 
 /// A frozen view of the list, with the count and the rules that the list had then.
 pub(crate) struct FrozenView {
@@ -193,7 +279,10 @@ pub(crate) enum FlushStep {
 
 /// One caller's exclusive right to change the tracker and the list. Facts that it has looked up stay true until its own
 /// next step.
-struct OwnerTurn<'a, B: BlockStoreBackend>(RwLockUpgradableReadGuard<'a, OwnedState<B>>);
+struct OwnerTurn<'a, B: BlockStoreBackend> {
+    state: RwLockUpgradableReadGuard<'a, OwnedState<B>>,
+    _exclusive: RwLockWriteGuard<'a, ()>,
+}
 
 impl<B: BlockStoreBackend> OwnerTurn<'_, B> {
     /// Makes `edits` and handles `event` in one step, and then responds to the tracker's look-ups.
@@ -205,7 +294,7 @@ impl<B: BlockStoreBackend> OwnerTurn<'_, B> {
         let mut look_ups = VecDeque::new();
         let mut action = self.step(edits, Some(event), &mut look_ups);
         while let Some(look_up) = look_ups.pop_front() {
-            let found = self.0.look_up(look_up)?;
+            let found = self.state.look_up(look_up)?;
             action = self.step([], Some(found), &mut look_ups).or(action);
         }
         Ok(action)
@@ -223,7 +312,7 @@ impl<B: BlockStoreBackend> OwnerTurn<'_, B> {
         event: Option<TrackerEvent<B>>,
         look_ups: &mut VecDeque<LookUp<B::Block>>,
     ) -> Option<TrackerAction<B>> {
-        self.0.with_upgraded(|state| {
+        self.state.with_upgraded(|state| {
             edits.into_iter().for_each(|edit| state.list.edit(edit));
             state.handle(event?, look_ups)
         })
@@ -268,7 +357,10 @@ impl<B: BlockStoreBackend> OwnedState<B> {
             }
         }
         self.effects = effects;
-        debug_assert_eq!(self.tracker.counts(), counts_of(&self.list, self.key_set(CopySet::Lost)));
+        // A failure of the list may have come between a change and its event.
+        if !self.list.rows.failure.has_failed() {
+            debug_assert_eq!(self.tracker.counts(), counts_of(&self.list, self.key_set(CopySet::Lost)));
+        }
         action
     }
 

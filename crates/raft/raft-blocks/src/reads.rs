@@ -27,7 +27,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         }
         let found = self.store.get(B::parse(key)?).await;
         if !matches!(found, Ok(Some(_))) {
-            self.owner.handle(Event::NotRead(vec![key.clone()], found.as_ref().err().map(fault_of)))?;
+            self.owner.post(Event::NotRead(vec![key.clone()], found.as_ref().err().map(fault_of)));
             self.wake.notify_one();
         }
         found
@@ -47,7 +47,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// Records a read that timed out. A copy that can't be read in time counts as missing.
     pub(crate) fn note_hanging_read(&self, key: &Key) -> io::Error {
         let error = io::Error::new(io::ErrorKind::TimedOut, "the block store doesn't respond");
-        self.owner.tell(Event::NotRead(vec![key.clone()], Some(fault_of(&error))));
+        self.owner.post(Event::NotRead(vec![key.clone()], Some(fault_of(&error))));
         self.wake.notify_one();
         error
     }
@@ -158,7 +158,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     }
 
     fn add_waiter(&self, key: &Key, source: CopySource, waiter: RepairWaiter) {
-        self.owner.tell(Event::ReadWaits { key: key.clone(), source, waiter });
+        self.owner.post(Event::ReadWaits { key: key.clone(), source, waiter });
         self.wake.notify_one();
     }
 

@@ -10,7 +10,7 @@ use tracing::{info, warn};
 use crate::backend::{BlockStoreBackend, PAGE_KEYS, UnreadableBlocks, is_refusal, parse_all};
 use crate::holds::Holder;
 use crate::key::Key;
-use crate::owner::{BlockCommand, BlockOwner, FlushStep, ListChange, SealMoment, TrackerAction, fault_of};
+use crate::owner::{BlockCommand, FlushStep, ListChange, SealMoment, fault_of};
 use crate::replica::{BlockStoreReplica, needs_restart};
 use crate::rows::FrozenRowLayers;
 use crate::tracker::effect::{Action, RemovalRefusal, StoreWrite};
@@ -18,7 +18,6 @@ use crate::tracker::event::{Event, FlushResult, WriteRequest, WriteResult};
 use crate::tracker::saving::backpressure;
 use crate::tracker::state::pending_writes::QueuePosition;
 use crate::tracker::status::TrackerStatus;
-use crate::tracker::ticket::Ticket;
 
 impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// Verifies and applies `commands`. Returns, for each, whether it changed the block list.
@@ -142,19 +141,22 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// the store's files.
     pub(crate) fn change_store(&self, request: WriteRequest<B::Block>) -> io::Result<WriteOutcome> {
         let _writing = self.writes.lock();
-        let action = self.owner.handle(Event::WriteRequested(request))?;
-        if let Some(Action::RefuseRemoval(refusal)) = action {
-            return Err(refused_removal(refusal));
-        }
-        if let Some(Action::PostponeFetched(keys)) = action {
-            return Ok(WriteOutcome::Postponed(keys));
-        }
-        let Some(Action::Write(ticket, write)) = action else { return Ok(WriteOutcome::Nothing) };
-        let mut running = RunningWrite { owner: &self.owner, ticket: Some(ticket) };
+        let (ticket, write) = match self.owner.handle(Event::WriteRequested(request))? {
+            Some(Action::Write(ticket, write)) => (ticket, write),
+            Some(Action::RefuseRemoval(refusal)) => return Err(refused_removal(refusal)),
+            Some(Action::PostponeFetched(keys)) => return Ok(WriteOutcome::Postponed(keys)),
+            // Callers take turns, so only a panic of the table can have left a write open.
+            Some(Action::RefuseSecondWrite) => {
+                return Err(io::Error::other("an earlier write to the block store hasn't ended: restart the member"));
+            }
+            _ => return Ok(WriteOutcome::Nothing),
+        };
+        let running = self.owner.guard(Event::WriteEnded(ticket, WriteResult::Failed));
         match self.call_store(&write) {
             Ok(unreadable) => {
                 let faults = unreadable.iter().map(|(index, error)| (*index, fault_of(error))).collect();
-                if matches!(running.end(WriteResult::Done { unreadable: faults })?, Some(Action::ReportStoreHasSpace)) {
+                let action = running.end(Event::WriteEnded(ticket, WriteResult::Done { unreadable: faults }))?;
+                if matches!(action, Some(Action::ReportStoreHasSpace)) {
                     info!("block_store_has_room");
                 }
                 let StoreWrite::PutFetched { keys, .. } = write else {
@@ -164,7 +166,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
                 Ok(WriteOutcome::Done { fetched: keys.len() - unreadable.len(), unreadable })
             }
             Err(error) if is_refusal(&error) && !matches!(write, StoreWrite::DeleteFiles(..)) => {
-                let action = running.end(WriteResult::NoSpace(fault_of(&error)))?;
+                let action = running.end(Event::WriteEnded(ticket, WriteResult::NoSpace(fault_of(&error))))?;
                 let is_news = matches!(action, Some(Action::ReportStoreFull));
                 if is_news {
                     warn!(%error, "block_store_full");
@@ -196,11 +198,9 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
             }
             self.store_pending(offered)?;
         };
-        let flushed = self.flush_store_then_table(rows.as_ref());
-        if flushed.is_err() {
-            self.owner.tell(Event::FlushEnded(ticket, FlushResult::Failed));
-        }
-        flushed.and_then(|()| self.owner.change_list(ListChange::Flushed(ticket, rows.as_ref())))
+        let running = self.owner.guard(Event::FlushEnded(ticket, FlushResult::Failed));
+        self.flush_store_then_table(rows.as_ref())?;
+        running.end_with(ListChange::Flushed(ticket, rows.as_ref()))
     }
 
     fn flush_store_then_table(&self, rows: Option<&FrozenRowLayers>) -> io::Result<()> {
@@ -224,24 +224,6 @@ pub(crate) enum WriteOutcome {
     Done { fetched: usize, unreadable: Vec<Key> },
     /// `is_news` unless the store was known to be full.
     NoSpace { is_news: bool },
-}
-
-/// Reports a write as failed unless it gets another result, even if the store panics.
-struct RunningWrite<'a, B: BlockStoreBackend> {
-    owner: &'a BlockOwner<B>,
-    ticket: Option<Ticket>,
-}
-
-impl<B: BlockStoreBackend> RunningWrite<'_, B> {
-    fn end(&mut self, result: WriteResult) -> io::Result<Option<TrackerAction<B>>> {
-        self.ticket.take().map_or(Ok(None), |ticket| self.owner.handle(Event::WriteEnded(ticket, result)))
-    }
-}
-
-impl<B: BlockStoreBackend> Drop for RunningWrite<'_, B> {
-    fn drop(&mut self) {
-        drop(self.end(WriteResult::Failed));
-    }
 }
 
 fn refused_removal(refusal: RemovalRefusal) -> io::Error {

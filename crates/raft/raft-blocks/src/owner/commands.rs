@@ -59,7 +59,7 @@ impl<B: BlockStoreBackend> OwnerTurn<'_, B> {
             BlockEffect::Adopt { mark } => Ok(!self.is_void(key, mark) && self.adopt(key)?),
             BlockEffect::AdoptMultihash { mark } => Ok(!self.is_void(key, Some(mark)) && self.adopt_multihash(key)?),
             BlockEffect::IgnoreCodecs => {
-                let is_new = !self.0.list.rules().ignores_codecs;
+                let is_new = !self.state.list.rules().ignores_codecs;
                 self.edit(ListEdit::IgnoreCodecs);
                 Ok(is_new)
             }
@@ -67,7 +67,7 @@ impl<B: BlockStoreBackend> OwnerTurn<'_, B> {
     }
 
     pub(super) fn change_list(&mut self, change: ListChange<'_, B::Block>) -> io::Result<()> {
-        let list = &self.0.list;
+        let list = &self.state.list;
         let edit = match change {
             ListChange::RecordHolds => list.plan_recording_of_holds()?,
             ListChange::SetEntry(key, value) => Some(list.plan_entry(key, value)?),
@@ -101,20 +101,20 @@ impl<B: BlockStoreBackend> OwnerTurn<'_, B> {
 
     fn put(&mut self, holder: Holder, key: &Key, block: B::Block) -> io::Result<bool> {
         let (listed, was_held) = self.find_held(holder, key)?;
-        let edits = self.0.list.plan_hold(listed.as_ref(), key, |holds| holds.add(holder, key))?;
+        let edits = self.state.list.plan_hold(listed.as_ref(), key, |holds| holds.add(holder, key))?;
         let facts = self.facts_before_listing(listed.as_ref(), key)?;
         let block = sized::<B>(B::with_key(block, &facts.key)?);
         self.run(edits, Event::Copy(facts, CopyEvent::Put(block))).map(|_| !was_held)
     }
 
     fn hold_for_logic(&mut self, key: &Key) -> io::Result<bool> {
-        let Some(listed) = self.0.list.find(key)? else { return Ok(false) };
+        let Some(listed) = self.state.list.find(key)? else { return Ok(false) };
         self.add_hold(Some(&listed), key, |holds| holds.add(Holder::Logic, key)).map(|()| true)
     }
 
     /// Returns the key under which a put of `key` finds the block listed, and whether `holder` holds it.
     fn find_held(&self, holder: Holder, key: &Key) -> io::Result<(Option<Key>, bool)> {
-        let list = &self.0.list;
+        let list = &self.state.list;
         let listed = list.find_own(key)?;
         let may_be_held = listed.is_some() || list.rules().has_adopted_multihashes();
         Ok((listed, may_be_held && list.is_held(key, holder)?))
@@ -122,7 +122,7 @@ impl<B: BlockStoreBackend> OwnerTurn<'_, B> {
 
     /// Adds a hold to the key `listed`. If that is `None`, lists `key` as an adopted block.
     fn add_hold(&mut self, listed: Option<&Key>, key: &Key, add: impl FnOnce(&mut Holds)) -> io::Result<()> {
-        let edits = self.0.list.plan_hold(listed, key, add)?;
+        let edits = self.state.list.plan_hold(listed, key, add)?;
         if listed.is_some() {
             edits.for_each(|edit| self.edit(edit));
             return Ok(());
@@ -134,17 +134,17 @@ impl<B: BlockStoreBackend> OwnerTurn<'_, B> {
     /// The facts about the key `listed`. If that is `None`, those about `key`, which isn't listed yet.
     fn facts_before_listing(&self, listed: Option<&Key>, key: &Key) -> io::Result<CopyFacts> {
         let key = listed.unwrap_or(key);
-        Ok(CopyFacts { key: key.clone(), is_listed: listed.is_some(), absence: self.0.absence(key)? })
+        Ok(CopyFacts { key: key.clone(), is_listed: listed.is_some(), absence: self.state.absence(key)? })
     }
 
     fn delete(&mut self, holder: Holder, key: &Key) -> io::Result<bool> {
         self.edit(ListEdit::BeginChange);
         let mut was_held = false;
         let mut unheld = Vec::new();
-        for (listed, holds) in self.0.list.related(key)? {
-            let left = self.0.list.rules().without(&listed, &holds, key, holder);
+        for (listed, holds) in self.state.list.related(key)? {
+            let left = self.state.list.rules().without(&listed, &holds, key, holder);
             was_held |= left != holds;
-            if let Some(edit) = self.0.list.plan_holds(&listed, &holds, &left)? {
+            if let Some(edit) = self.state.list.plan_holds(&listed, &holds, &left)? {
                 self.edit(edit);
             }
             if left.is_empty() {
@@ -153,7 +153,7 @@ impl<B: BlockStoreBackend> OwnerTurn<'_, B> {
         }
         // Decide whether this delete cancels a concurrent adoption of the block. Once holders are recorded, a delete by
         // the `StateLogic` does so only if it actually removes the block from the list.
-        let rules = self.0.list.rules();
+        let rules = self.state.list.rules();
         let voids_adoption = holder == Holder::BlockNode || rules.holds.is_none() || !unheld.is_empty();
         if voids_adoption && rules.recent_deletes.is_some() {
             self.edit(ListEdit::NoteDelete(key));
@@ -162,10 +162,11 @@ impl<B: BlockStoreBackend> OwnerTurn<'_, B> {
     }
 
     fn unlist(&mut self, key: &Key, cause: UnlistingCause) -> io::Result<()> {
-        let edit = self.0.list.plan_key(key, Presence::Absent)?;
+        let edit = self.state.list.plan_key(key, Presence::Absent)?;
         self.edit(edit);
-        let facts = CopyFacts { key: key.clone(), is_listed: false, absence: self.0.absence(key)? };
-        let is_write_needed = self.0.tracker.pending_block(key).is_some() && self.0.list.needs_multihash(key)?;
+        let facts = CopyFacts { key: key.clone(), is_listed: false, absence: self.state.absence(key)? };
+        let is_write_needed =
+            self.state.tracker.pending_block(key).is_some() && self.state.list.needs_multihash(key)?;
         self.run([], Event::Unlisted(UnlistedKey { facts, cause, is_write_needed })).map(drop)
     }
 
@@ -174,10 +175,10 @@ impl<B: BlockStoreBackend> OwnerTurn<'_, B> {
     fn is_void(&mut self, key: &Key, mark: Option<u64>) -> bool {
         self.edit(ListEdit::BeginChange);
         let Some(mark) = mark else { return false };
-        if self.0.list.rules().recent_deletes.is_none() {
+        if self.state.list.rules().recent_deletes.is_none() {
             self.edit(ListEdit::RecordDeletes);
         }
-        let deletes = self.0.list.rules().recent_deletes.as_ref();
+        let deletes = self.state.list.rules().recent_deletes.as_ref();
         !deletes.is_some_and(|deletes| deletes.is_untouched_since(mark, key))
     }
 
@@ -189,14 +190,14 @@ impl<B: BlockStoreBackend> OwnerTurn<'_, B> {
     /// Applies an adoption by multihash. The hold is added to any one listed key with that multihash, since all such
     /// keys share the adopted file.
     fn adopt_multihash(&mut self, key: &Key) -> io::Result<bool> {
-        let rules = self.0.list.rules();
+        let rules = self.state.list.rules();
         if rules.holds.is_none() || rules.ignores_codecs {
             return self.adopt(key);
         }
         if !rules.has_adopted_multihashes() {
             self.edit(ListEdit::NoteAdoptedMultihash);
         }
-        let related = self.0.list.related(key)?;
+        let related = self.state.list.related(key)?;
         if related.iter().any(|(_, holds)| holds.by_multihash) {
             return Ok(false);
         }
@@ -211,32 +212,32 @@ impl<B: BlockStoreBackend> OwnerTurn<'_, B> {
             let block = sized::<B>(B::with_key(block, &listed)?);
             Ok::<_, io::Error>((self.facts_before_listing(Some(&listed), key)?, block))
         };
-        let event = if let Some(listed) = self.0.list.find_own(key)? {
+        let event = if let Some(listed) = self.state.list.find_own(key)? {
             let (facts, block) = listed_as(listed)?;
             Event::Copy(facts, CopyEvent::PutRestored(block))
         } else {
-            let alias = self.0.list.first_alias(KeySet::Listed, key)?.map(listed_as).transpose()?;
+            let alias = self.state.list.first_alias(KeySet::Listed, key)?.map(listed_as).transpose()?;
             Event::UnlistedPutRestored { key: key.clone(), alias }
         };
         self.run([], event).map(drop)
     }
 
     fn commit(&mut self, position: &[u8]) -> io::Result<()> {
-        self.0.list.rows.check()?;
-        let is_measurement_due = self.0.list.rows.is_measurement_due();
+        self.state.list.rows.check()?;
+        let is_measurement_due = self.state.list.rows.is_measurement_due();
         self.edit(ListEdit::Commit(position));
         if is_measurement_due {
-            self.0.list.rows.measure();
+            self.state.list.rows.measure();
         }
         Ok(())
     }
 
     /// Has no effect on a list in memory.
     pub(super) fn seal(&mut self) -> io::Result<()> {
-        if !self.0.list.rows.has_table() {
+        if !self.state.list.rows.has_table() {
             return Ok(());
         }
-        let edit = self.0.list.plan_seal()?;
+        let edit = self.state.list.plan_seal()?;
         self.run([edit], Event::Sealed).map(drop)
     }
 }

@@ -1,4 +1,4 @@
-//! Reads of several rows that must agree with each other. They exclude changes to the list, but no reader of its
+//! Reads of several rows that must agree with each other. They exclude changes to the list, but neither each other nor a reader of its
 //! [view](crate::owner::view).
 
 use std::io;
@@ -30,29 +30,27 @@ pub(crate) enum PairSource {
 
 impl<B: BlockStoreBackend> BlockOwner<B> {
     pub(crate) fn keys(&self, source: KeySource, after: Option<&Key>) -> io::Result<KeyPage> {
-        let list = &self.state.upgradable_read().list;
-        match source {
+        self.scan(|list| match source {
             KeySource::Current(set) => list.rows.page(set, after, PAGE_KEYS),
             KeySource::Frozen(view) => list.frozen_page(view, after, PAGE_KEYS),
-        }
+        })
     }
 
     pub(crate) fn pairs(&self, source: PairSource, first: &[u8], limit: usize) -> io::Result<KeyValuePage> {
-        let list = &self.state.upgradable_read().list;
-        match source {
+        self.scan(|list| match source {
             PairSource::Current(map) => list.rows.pairs(map, first, limit),
             PairSource::FrozenEntries(view) => list.frozen_entries(view, first, limit),
             PairSource::FrozenHolds(view) => list.frozen_holds(view, first, limit),
-        }
+        })
     }
 
     /// See [`BlockList::related`](crate::list::BlockList::related).
     pub(crate) fn related(&self, key: &Key) -> io::Result<Vec<(Key, Holds)>> {
-        self.state.upgradable_read().list.related(key)
+        self.scan(|list| list.related(key))
     }
 
     /// Whether `cid` still needs an adoption that began at the delete mark `start`.
     pub(crate) fn adoption_status(&self, cid: &Cid, start: u64) -> io::Result<BlockListStatus> {
-        status_in_list(&self.state.upgradable_read().list, cid, start)
+        self.scan(|list| status_in_list(list, cid, start))
     }
 }

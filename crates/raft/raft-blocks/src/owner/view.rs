@@ -69,7 +69,12 @@ impl<B: BlockStoreBackend> BlockView<'_, B> {
 
     /// Whether the store should have the listed block `key`.
     pub(crate) fn expects_file(&self, key: &Key) -> io::Result<bool> {
-        Ok(self.pending_block(key).is_none() && !self.is_in(CopySet::Missing, key)?)
+        // A put makes a missing block pending, so both facts must come from one look.
+        let state = self.0.state.read();
+        let is_pending = state.tracker.pending_block(key).is_some();
+        let missing = state.list.rows.begin_contains(KeySet::Missing, key)?;
+        drop(state);
+        Ok(!is_pending && !missing.exists(&self.0.list_failure)?)
     }
 
     /// Whether a read waits for the repair of `key`.

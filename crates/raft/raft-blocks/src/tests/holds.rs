@@ -204,7 +204,7 @@ pub(super) fn holds_follow_a_model_through_snapshots_and_restarts() {
                     app = open();
                 }
                 4..6 => {
-                    let mark = app.blocks().0.view().rules().rules.recent_deletes.as_ref().unwrap().mark();
+                    let mark = app.blocks().0.view().rules().delete_mark;
                     let was_put = NAMES.iter().any(|name| model.put.contains(&name(number)));
                     let is_new = model.adopted.insert(number) && !was_put;
                     assert_eq!(run(&mut app, Change::adopt_multihash(raw(number), mark)), is_new);

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashSet};
 use crate::key::Key;
 use crate::tracker::BlockTracker;
 use crate::tracker::effect::{Action, Effect, LookUp, RemovalReason};
-use crate::tracker::event::{CopyEvent, Event, ReadPurpose, ReadResult, WriteRequest, WriteResult};
+use crate::tracker::event::{CopyEvent, Event, FlushResult, ReadPurpose, ReadResult, WriteRequest, WriteResult};
 use crate::tracker::facts::{CopyFacts, Durability, FileFacts, KeyCounts, SizedBlock};
 use crate::tracker::state::pending_writes::QueuePosition;
 use crate::tracker::ticket::Ticket;
@@ -19,7 +19,7 @@ fn no_write_starts_during_a_removal() {
     let facts = CopyFacts { key: key(), is_listed: false, absence: None };
     handle(&mut tracker, Event::Copy(facts, CopyEvent::Put(SizedBlock { block: (), bytes: 1 })));
     let request = Event::WriteRequested(WriteRequest::Pending(QueuePosition::LAST));
-    assert_eq!(handle(&mut tracker, request.clone()), []);
+    assert_eq!(handle(&mut tracker, request.clone()), [Action::RefuseSecondWrite.into()]);
     end_removal(&mut tracker, removal);
     assert!(matches!(handle(&mut tracker, request)[..], [Effect::Act(Action::Write(..))]));
 }
@@ -49,6 +49,22 @@ fn a_check_begins_again_if_the_store_is_replaced_during_a_step() {
     handle(&mut tracker, Event::CheckEnded(ticket));
     assert_eq!(tracker.status().missing_blocks, None);
     assert_eq!(handle(&mut tracker, Event::CheckRequested), [LookUp::ListedPage { after: None }.into()]);
+}
+
+#[test]
+fn a_flush_after_a_failed_one_saves_the_pending_blocks_again() {
+    let mut tracker = tracker();
+    let facts = CopyFacts { key: key(), is_listed: true, absence: None };
+    handle(&mut tracker, Event::Copy(facts, CopyEvent::Put(SizedBlock { block: (), bytes: 1 })));
+    handle(&mut tracker, Event::Sealed);
+    for _ in 0..2 {
+        let effects = handle(&mut tracker, Event::FlushRequested { offered: QueuePosition::LAST });
+        let [Effect::Act(Action::Flush { ticket, pending: Some(pending) })] = &effects[..] else {
+            panic!("{effects:?}")
+        };
+        assert_eq!(pending.changes, [(key(), Some(()))]);
+        handle(&mut tracker, Event::FlushEnded(*ticket, FlushResult::Failed));
+    }
 }
 
 #[test]

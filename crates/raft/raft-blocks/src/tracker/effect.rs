@@ -56,6 +56,8 @@ pub(crate) enum Action<Block, Waiter> {
     /// These fetched blocks may not be stored yet, and are queued for repair again.
     PostponeFetched(Vec<Key>),
     RefuseRemoval(RemovalRefusal),
+    /// Another write is running.
+    RefuseSecondWrite,
     ReportStoreFull,
     ReportStoreHasSpace,
     /// The store has lost a block that it once had.

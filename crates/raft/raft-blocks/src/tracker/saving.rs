@@ -7,6 +7,7 @@
 use core::time::Duration;
 use std::collections::BTreeSet;
 
+use crate::key::Key;
 use crate::tracker::BlockTracker;
 use crate::tracker::effect::{Action, SavedPendingBlocks};
 use crate::tracker::event::{FlushResult, SaveResult};
@@ -57,29 +58,35 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
         self.unflushed.bytes = 0;
         self.unflushed.blocks = 0;
         let repairs = core::mem::take(&mut self.unflushed.repairs);
-        let pending = (sealed_buffers > 0).then(|| self.keep_unstored_blocks());
-        Some(Action::Flush { ticket: self.flushes.issue(OpenFlush { repairs, sealed_buffers }), pending })
+        let in_table = if sealed_buffers > 0 { self.unstored_blocks() } else { self.unflushed.in_table.clone() };
+        let pending = (sealed_buffers > 0).then(|| self.changes_to_table(&in_table));
+        Some(Action::Flush { ticket: self.flushes.issue(OpenFlush { repairs, sealed_buffers, in_table }), pending })
     }
 
     /// Invariant 2, no member gives a copy up: a block that the sealed state lists, and that the flush doesn't cover
     /// because it is still pending, is saved with that state.
-    fn keep_unstored_blocks(&mut self) -> SavedPendingBlocks<Block> {
-        let pending =
-            BTreeSet::from_iter(self.pending_writes.before(self.unflushed.sealed_at).map(|(key, _)| key.clone()));
+    fn unstored_blocks(&self) -> BTreeSet<Key> {
+        self.pending_writes.before(self.unflushed.sealed_at).map(|(key, _)| key.clone()).collect()
+    }
+
+    /// The changes after which the table has the bytes of exactly the blocks `pending`.
+    fn changes_to_table(&self, pending: &BTreeSet<Key>) -> SavedPendingBlocks<Block> {
         let mut changes = Vec::new();
         for key in pending.symmetric_difference(&self.unflushed.in_table) {
             let block = self.pending_writes.get(key).filter(|_| pending.contains(key));
             changes.push((key.clone(), block.cloned()));
         }
-        self.unflushed.in_table = pending;
-        SavedPendingBlocks { changes, has_any: !self.unflushed.in_table.is_empty() }
+        SavedPendingBlocks { changes, has_any: !pending.is_empty() }
     }
 
     /// Ends a flush. If it has succeeded, the *repaired* blocks that it covers are now *stored*.
     pub(super) fn end_flush(&mut self, ticket: Ticket, result: FlushResult) {
         let Some(flush) = self.flushes.redeem(ticket) else { return };
         match result {
-            FlushResult::Flushed => self.unflushed.sealed_buffers -= flush.sealed_buffers,
+            FlushResult::Flushed => {
+                self.unflushed.sealed_buffers -= flush.sealed_buffers;
+                self.unflushed.in_table = flush.in_table;
+            }
             FlushResult::Failed => self.unflushed.repairs += flush.repairs,
         }
     }

@@ -63,8 +63,7 @@ pub(super) struct UnflushedWrites {
     pub(super) sealed_buffers: usize,
     /// The end of the queue of pending blocks when the block list was last sealed.
     pub(super) sealed_at: QueuePosition,
-    /// The blocks whose bytes are saved in the table, or will be by the running flush, because they weren't in the
-    /// store yet.
+    /// The blocks whose bytes are saved in the table, because they weren't in the store yet.
     pub(super) in_table: BTreeSet<Key>,
 }
 
@@ -91,6 +90,8 @@ pub(super) struct OpenRead {
 pub(super) struct OpenFlush {
     pub(super) repairs: u64,
     pub(super) sealed_buffers: usize,
+    /// The pending blocks whose bytes are in the table once the flush has succeeded.
+    pub(super) in_table: BTreeSet<Key>,
 }
 
 /// A running save of the member's state.

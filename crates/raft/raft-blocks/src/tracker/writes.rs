@@ -14,10 +14,8 @@ use crate::tracker::ticket::Ticket;
 
 impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
     pub(super) fn begin_write(&mut self, request: WriteRequest<Block>, effects: &mut Effects<Block, Waiter>) {
-        if !self.writes.is_empty() {
-            return;
-        }
         match request {
+            _ if !self.writes.is_empty() => effects.push(Action::RefuseSecondWrite.into()),
             WriteRequest::Pending(before) => self.write_pending(before, effects),
             WriteRequest::Fetched(blocks) => effects.push(LookUp::FetchedBlocks(blocks).into()),
             WriteRequest::RemoveDeleted => self.find_deleted_files(effects),
