@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, HashSet};
 
 use crate::key::Key;
+use crate::ownership_record::OwnershipRecord;
 use crate::tracker::BlockTracker;
 use crate::tracker::effect::{Action, Effect, LookUp, RemovalReason};
 use crate::tracker::event::{CopyEvent, Event, FlushResult, ReadPurpose, ReadResult, WriteRequest, WriteResult};
-use crate::tracker::facts::{CopyFacts, Durability, FileFacts, KeyCounts, SizedBlock};
+use crate::tracker::facts::{BlockAbsenceVerdict, CopyFacts, Durability, FileFacts, KeyCounts, SizedBlock};
 use crate::tracker::state::pending_writes::QueuePosition;
 use crate::tracker::ticket::Ticket;
 
@@ -64,6 +65,20 @@ fn a_flush_after_a_failed_one_saves_the_pending_blocks_again() {
         };
         assert_eq!(pending.changes, [(key(), Some(()))]);
         handle(&mut tracker, Event::FlushEnded(*ticket, FlushResult::Failed));
+    }
+}
+
+/// If the block weren't missing, its replayed delete would erase a file that the member has brought along.
+#[test]
+fn a_verified_copy_stays_missing_only_while_the_member_is_joining() {
+    for is_joining in [false, true] {
+        let mut tracker = tracker();
+        handle(&mut tracker, Event::RecordSaved(OwnershipRecord { is_joining, ..OwnershipRecord::default() }));
+        let mut facts = CopyFacts { key: key(), is_listed: true, absence: None };
+        handle(&mut tracker, Event::Copy(facts.clone(), CopyEvent::Adopted));
+        facts.absence = Some(BlockAbsenceVerdict::Unknown);
+        handle(&mut tracker, Event::Copy(facts, CopyEvent::Verified));
+        assert_eq!(tracker.counts().missing, u64::from(is_joining));
     }
 }
 

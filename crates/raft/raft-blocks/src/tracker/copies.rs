@@ -48,8 +48,10 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
     }
 
     /// *Repaired*: the store has a verified copy of a missing block. The next flush makes it *stored*.
+    ///
+    /// A joining member's block stays missing, so that a replayed delete spares a file that the member has brought along.
     pub(super) fn make_repaired(&mut self, facts: &CopyFacts, effects: &mut Effects<Block, Waiter>) {
-        if facts.is_missing() {
+        if facts.is_missing() && !self.ownership.is_joining() {
             self.clear_missing(facts, effects);
             self.unflushed.repairs += 1;
             self.progress += 1;
