@@ -25,39 +25,48 @@
 //!
 //! The replicated state is the *list* of blocks. A block stays listed while [`BlockNode`] or a [`StateLogic`] has a
 //! [hold](BlockNode#holds) on it. A member *saves* that state from time to time, and compacts its log up to there.
-//! The block tracker, a state machine without I/O, tracks the member's own copy of each block. `tracker/copies.rs` has one
-//! transition into each state:
+//! The block tracker, a state machine without I/O, tracks the member's own copy of each block. In `tracker/copies.rs`, one
+//! function makes the transition into each state, such as `make_pending`:
 //!
-//! | state | listed | meaning | what makes it durable | next |
+//! | state | kept as | meaning | what makes it durable | next |
 //! |---|---|---|---|---|
-//! | **pending** | yes | A put was applied, and reads find the block in memory. | the log, or the saved state, which then contains the bytes | stored, once the store takes it |
-//! | **stored** | yes | The store has it. | the log until the next flush, and then the store | missing, if a read or the check after a start finds no intact copy |
-//! | **missing** | yes | The member has no copy that it trusts: the block came with a list or an adoption, or its copy is damaged or unreadable. | nothing | repaired, once a copy in the store is verified or a peer's is stored; pending, after a put |
-//! | **lost** | yes | It is missing, and every member has denied having a copy. | nothing | as for missing |
-//! | **repaired** | yes | The store has a verified copy that no log entry protects. | nothing | stored, after a flush |
-//! | **deleted** | no | A delete has released the last hold, and the file may still exist. | | gone, once the file is deleted; pending or missing, if it is listed again |
+//! | **pending** | the bytes in memory | A put was applied, and reads find the block in memory. | the log, or the saved state, which then contains the bytes | stored, once the store takes it |
+//! | **stored** | only the listed key | The store has it. | the log until the next flush, and then the store | missing, if a read finds no intact copy, or the check after a start finds no file |
+//! | **missing** | a set of keys | The member has no copy that it trusts: the block came with a list or an adoption, the member is joining, its store is unrecognised, or its copy is damaged or unreadable. | nothing | repaired, once a copy in the store is verified or a peer's is stored; lost |
+//! | **lost** | a subset of the missing keys | It is missing, and every member has denied having a copy. If one of them has an unrecognised store, the loss is only *unconfirmed*. | nothing | repaired; missing, when the members are asked again |
+//! | **repaired** | a count | The store has a verified copy that no log entry protects. | nothing | stored, after a flush |
+//! | **deleted** | a set of keys | It has left the list, by the delete of its last hold or by a snapshot, and its file may still exist. | | gone, once the file is deleted; missing, if an adoption or a snapshot lists it again |
 //!
-//! Any other file in the store is *untracked*. `delete_untracked` is refused unless the store was empty when the member got it,
-//! or the caller has given such files up. Until then, a catch-up also leaves the files of puts that its list lacks. A put makes a
-//! file with the same bytes a tracked one, so a later delete of that block erases it.
+//! A put makes any block pending, and any listed block can be deleted.
+//!
+//! Any other file in the store is *untracked*. `delete_untracked` is refused during an unfinished adoption. It is also refused
+//! unless the store was empty when the member got it and hasn't been replaced, or the caller has given such files up. While it is
+//! refused, a catch-up also leaves the files of logged puts that its list lacks. A put makes a file with the same bytes a tracked
+//! one, so a later delete of that block erases it.
 //!
 //! **A file is deleted** in three cases only, each through a `StoreWrite` of the tracker:
 //!
-//! - Its block is deleted, or passed to `delete_untracked`, and no CID with its multihash is in the list, in the saved state, or in
-//!   a snapshot that is being written. After a start, a deleted block also waits until the member has caught up. A member saves
-//!   its state about once a second while deletes wait for that. A saved state that contains the bytes needs no file, so a volatile
-//!   store deletes at once. If a save fails for lack of space, its deletes don't wait for the next one.
-//! - It was read, and its bytes are wrong. A verified copy replaces it.
-//! - It can't be read, and a pending block replaces it. That block stays durable until the new copy is flushed.
+//! - Its block is deleted, passed to `delete_untracked`, or has a logged put that a snapshot's list lacks. No CID with its multihash
+//!   may be in the list, in the saved state, or in a snapshot with block contents that is being written. After a start, a deleted
+//!   block also waits until the member has caught up. A member saves its state about once a second while deletes wait for that. A
+//!   saved state that contains the bytes needs no file, so a volatile store deletes at once. If a save fails for lack of space, its
+//!   deletes don't wait for the next one. A received snapshot is the saved state, so its deletes wait only until it has replaced
+//!   the list.
+//! - It was read, and its bytes are wrong. A verified copy is put next.
+//! - It can't be read, and a pending block is put next. That block stays durable until the new copy is flushed.
 //!
-//! **A member is complete** when it has joined, has checked its store since the start, no block is repaired, every missing block is lost, and
-//! no pending block waits for space. `BlockTracker::blocks_until_complete` decides that.
+//! **A member is complete** when all of these hold, as `BlockTracker::blocks_until_complete` decides:
+//!
+//! - It has joined, no snapshot is replacing its list, and the list's table hasn't failed.
+//! - Unless it started with an empty list, it has checked its store since, and has saved which blocks are missing.
+//! - No block is repaired, every missing block is lost, and no pending block waits for space.
+//!
+//! A complete member needn't have caught up, or have a recognised store.
 //!
 //! **A store is recognised** if it has the label that the member last gave it, or, for a store without labels, any of
 //! the first 64 blocks that it should have. The member checks that at its start, and reads the label again before it denies a
-//! block. An unrecognised store may be a volume that isn't mounted. All listed blocks are then missing, and the member denies none,
-//! so none is lost.
-//! It keeps its pending blocks out of the store, unless a peer's store is recognised or they
+//! block. An unrecognised store may be a volume that isn't mounted. All listed blocks are then missing, and the member confirms no
+//! loss. It still deletes files, and remembers those deletes. It keeps its pending blocks out of the store, unless a peer's store is recognised or they
 //! reach half of their [limit](#limits). It recognises the store again once no block is
 //! missing, or when the operator [accepts](blockraft_raft::RaftNode::accept_store) it. If the labelled volume returns instead, the
 //! member verifies its copies, and deletes the files whose deletes that volume has missed.
@@ -78,14 +87,18 @@
 //! 4. **A member is demoted or removed only when a majority of the remaining voters is complete.** Only
 //!    [`force_remove_member`](blockraft_raft::RaftNode::force_remove_member) and a forced recovery skip this rule.
 //! 5. **A block is lost only if every member lists it and has no copy.** A member that is down, still replays its log, gets a read
-//!    error or has an unrecognised store denies nothing. Each check of rule 3 or 4 makes the members ask for lost blocks again.
+//!    error or has an unrecognised store confirms no loss. Each check of rule 3 or 4 makes the members ask for lost blocks again.
 //! 6. **An adoption undoes no delete.** It skips blocks in the state *deleted*, and is void for a block that was deleted after it checked the store.
+//!    Adoptions that release 0.6 has logged are never void.
 //!
 //! | invariant | checked in |
 //! |---|---|
-//! | 1, 3 and 4 | `until_complete` in `blockraft-raft`, from each member's `blocks_until_complete`; Raft commits the puts |
-//! | 2 | `BlockTracker::unstored_blocks`; `flush_pending` for a list in memory |
-//! | 5 | `BlockTracker::conclude`, from each member's `BlockTracker::end_read` |
+//! | 1 | for puts, Raft's commit rule; for adoptions, `until_blocks_are_replicated` in `blockraft-raft` |
+//! | 2, saved states | `BlockTracker::begin_flush`; `flush_pending` for a list in memory |
+//! | 2, replaced logs | `BlockStoreReplica::salvage` |
+//! | 2, failures | `BlockStoreReplica::write` |
+//! | 3 and 4 | `until_complete` in `blockraft-raft`, from each member's `blocks_until_complete`. It can't check a member whose wrapper doesn't forward `external_data`. |
+//! | 5 | `BlockTracker::conclude`, from each member's `BlockTracker::end_read` and `BlockTracker::deny` |
 //! | 6 | `OwnerTurn::is_void`, after `status_in_list` has skipped deleted blocks |
 //!
 //! Rules 3 and 4 use fresh reports from members that have applied all entries committed before the call. Later puts reach a

@@ -88,9 +88,9 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         let status = self.view().status();
         let mark = status.queue_end;
         // Repaired blocks and those that wait for space don't count here, since the backup flushes or contains them.
-        let is_complete = status.report.health.missing.is_some() && status.counts.missing <= status.counts.lost;
+        let has_all_blocks = status.report.health.missing.is_some() && status.counts.missing <= status.counts.lost;
         Snapshot::of_bytes(move |out| {
-            if !is_complete {
+            if !has_all_blocks {
                 return Err(io::Error::other(
                     "this member is still checking or fetching blocks, which a copy of its store may lack: repeat the backup \
                      later, or at another member",

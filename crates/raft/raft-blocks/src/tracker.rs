@@ -60,8 +60,8 @@ pub(crate) struct BlockTracker<Block, Waiter> {
     /// Whether the member's saved states list the blocks without containing their bytes, and so depend on the files in
     /// the store.
     has_saved_lists: bool,
-    stage: StartupPhase,
-    install: RestorePhase,
+    startup: StartupPhase,
+    restore: RestorePhase,
     ownership: StoreOwnership,
     pending_writes: PendingWrites<Block>,
     unflushed: UnflushedWrites,
@@ -92,8 +92,8 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
             counts,
             is_durable: durability == Durability::Durable,
             has_saved_lists: false,
-            stage: StartupPhase::Replaying { needs_check: counts.listed > 0 },
-            install: RestorePhase::Finished,
+            startup: StartupPhase::Replaying { needs_check: counts.listed > 0 },
+            restore: RestorePhase::Finished,
             ownership: StoreOwnership::default(),
             pending_writes: PendingWrites::new(),
             unflushed: UnflushedWrites::default(),
@@ -122,7 +122,7 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
             Event::MissingRestored(key) => effects.push(LookUp::Copy(key, CopyEvent::Distrusted).into()),
             Event::ListRestored(origin) => self.list_restored(origin),
             Event::UnlistedPutRestored { key, alias } => self.restore_unlisted_put(key, alias, effects),
-            Event::RestoreFinished => self.install = RestorePhase::Finished,
+            Event::RestoreFinished => self.restore = RestorePhase::Finished,
             Event::FullSnapshotEnded => self.removals.request_scan(),
 
             Event::WriteRequested(request) => self.begin_write(request, effects),

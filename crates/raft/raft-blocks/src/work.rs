@@ -138,7 +138,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     }
 
     /// Offers the tracker a write, performs the one that it chooses, and reports the result. No other function changes
-    /// the store's files.
+    /// the store's block files.
     pub(crate) fn change_store(&self, request: WriteRequest<B::Block>) -> io::Result<WriteOutcome> {
         let _writing = self.writes.lock();
         let (ticket, write) = match self.owner.handle(Event::WriteRequested(request))? {

@@ -42,7 +42,7 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
     }
 
     pub(super) fn begin_restore(&mut self, effects: &mut Effects<Block, Waiter>) {
-        self.install = RestorePhase::Listing;
+        self.restore = RestorePhase::Listing;
         self.reads.values_mut().for_each(|read| read.is_unsettled = true);
         self.begin_inquiry(effects);
     }
@@ -60,7 +60,7 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
     }
 
     pub(super) fn list_restored(&mut self, origin: SnapshotOrigin) {
-        self.install = RestorePhase::Storing;
+        self.restore = RestorePhase::Storing;
         self.removals.request_scan();
         if origin == SnapshotOrigin::Own {
             self.restart_check(StartupPhase::Replaying { needs_check: true });

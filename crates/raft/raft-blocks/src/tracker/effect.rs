@@ -93,7 +93,10 @@ pub(crate) enum Action<Block, Waiter> {
     WaitUntil(Duration),
 }
 
-/// A call that changes the store's files. No file is deleted or replaced in any other way.
+/// A call that changes the store's block files. None is deleted or replaced in any other way.
+///
+/// For a `CidStore`, `CidBackend::replace` deletes the existing files that a put names below. A `BlockStore` replaces its
+/// own damaged copies.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum StoreWrite<Block> {
     /// Put pending blocks. They stay durable elsewhere until the next flush, so an existing file is deleted first if

@@ -68,8 +68,8 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
             StoreJob::Save => self.is_save_due(),
             StoreJob::Identify => self.is_identification_due(),
             StoreJob::CatchUp => !self.has_caught_up(),
-            StoreJob::Check => matches!(self.stage, StartupPhase::Checking { .. }) && !self.ownership.is_undecided(),
-            StoreJob::Join => self.ownership.is_joining() && self.stage == StartupPhase::Ready,
+            StoreJob::Check => matches!(self.startup, StartupPhase::Checking { .. }) && !self.ownership.is_undecided(),
+            StoreJob::Join => self.ownership.is_joining() && self.startup == StartupPhase::Ready,
             StoreJob::Claim => self.is_claim_due(),
             StoreJob::Relay => self.queue.has_relays(),
             StoreJob::Retry => self.has_unsupplied_blocks(),
@@ -78,7 +78,7 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
 
     /// Whether blocks are still missing although a repair has been attempted for each of them.
     fn has_unsupplied_blocks(&self) -> bool {
-        let is_idle = self.queue.is_idle() && self.queue.batches() == 0 && self.install == RestorePhase::Finished;
+        let is_idle = self.queue.is_idle() && self.queue.batches() == 0 && self.restore == RestorePhase::Finished;
         is_idle && self.counts.missing > 0
     }
 

@@ -58,6 +58,6 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
     /// saved as missing.
     pub(super) fn is_claim_due(&self) -> bool {
         let may_claim = self.ownership.is_recognised() || self.without_durable_copy() == Some(0);
-        self.ownership.may_have_torn_copies() && self.stage == StartupPhase::Ready && may_claim
+        self.ownership.may_have_torn_copies() && self.startup == StartupPhase::Ready && may_claim
     }
 }

@@ -64,7 +64,7 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
     /// Whether a read that finds nothing can prove that the member lacks the block. It can't while the member is
     /// catching up, restoring a snapshot or identifying its store.
     fn is_settled(&self) -> bool {
-        self.has_caught_up() && self.install == RestorePhase::Finished && !self.ownership.is_undecided()
+        self.has_caught_up() && self.restore == RestorePhase::Finished && !self.ownership.is_undecided()
     }
 
     /// This member's verdict on a block of which it has found no copy.

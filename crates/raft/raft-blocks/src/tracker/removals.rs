@@ -22,7 +22,7 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
     /// may adopt a file whose delete it has just replayed. It needn't wait while a snapshot is being stored, since the
     /// snapshot is newer than everything the member has applied.
     pub(super) fn is_removal_due(&self) -> bool {
-        let may_remove = match self.install {
+        let may_remove = match self.restore {
             RestorePhase::Listing => false,
             RestorePhase::Storing => true,
             RestorePhase::Finished => self.has_caught_up() || !self.has_saved_lists,

@@ -28,7 +28,7 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
     }
 
     pub(super) fn has_queued_repairs(&self) -> bool {
-        !self.queue.is_idle() && self.install == RestorePhase::Finished && !self.ownership.is_undecided()
+        !self.queue.is_idle() && self.restore == RestorePhase::Finished && !self.ownership.is_undecided()
     }
 
     /// Starts the next batch of repairs, if one may start. Two batches per peer may run, so that a peer sends one while
@@ -41,7 +41,7 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
         }
         if let Some((ticket, keys)) = self.queue.begin(self.queue.awaited()) {
             effects.push(Action::Repair(ticket, keys).into());
-        } else if self.queue.batches() < limit && self.is_checked() {
+        } else if self.queue.batches() < limit && self.is_joined_and_checked() {
             self.begin_background_repair(Vec::new(), effects);
         }
     }

@@ -97,14 +97,14 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
     }
 
     pub(super) fn is_save_due(&self) -> bool {
-        self.stage == StartupPhase::Saving || self.has_unsaved_deletes() || self.removals.has_stale_rows
+        self.startup == StartupPhase::Saving || self.has_unsaved_deletes() || self.removals.has_stale_rows
     }
 
     /// Starts a save of the member's state. It takes over the deletes of any earlier save that hasn't succeeded.
     pub(super) fn begin_save(&mut self) -> Action<Block, Waiter> {
         self.removals.saving.append(core::mem::take(&mut self.removals.unsaved));
         self.saves.values_mut().for_each(|earlier| earlier.is_superseded = true);
-        let ends_start = self.stage == StartupPhase::Saving;
+        let ends_start = self.startup == StartupPhase::Saving;
         Action::Save(self.saves.issue(OpenSave { ends_start, overlaps_removal: false, is_superseded: false }))
     }
 
@@ -114,8 +114,8 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
             SaveResult::Saved => {
                 self.removals.saved.append(core::mem::take(&mut self.removals.saving));
                 self.removals.has_stale_rows &= save.overlaps_removal;
-                if save.ends_start && self.stage == StartupPhase::Saving {
-                    self.stage = StartupPhase::Ready;
+                if save.ends_start && self.startup == StartupPhase::Saving {
+                    self.startup = StartupPhase::Ready;
                 }
             }
             // The files are deleted all the same, since that may be the only way to make space, and the log has their

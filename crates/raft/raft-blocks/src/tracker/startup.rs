@@ -9,18 +9,18 @@ use crate::tracker::ticket::Ticket;
 
 impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
     pub(super) const fn has_caught_up(&self) -> bool {
-        !matches!(self.stage, StartupPhase::Replaying { .. })
+        !matches!(self.startup, StartupPhase::Replaying { .. })
     }
 
-    /// Whether the startup check is complete or unnecessary: every block that the store lacked at the start is recorded
-    /// as missing, both in memory and in the saved state.
-    pub(super) const fn is_checked(&self) -> bool {
-        matches!(self.stage, StartupPhase::Replaying { needs_check: false } | StartupPhase::Ready)
+    /// Whether the member has joined, and its startup check is complete or unnecessary: every block that the store
+    /// lacked at the start is recorded as missing, both in memory and in the saved state.
+    pub(super) const fn is_joined_and_checked(&self) -> bool {
+        matches!(self.startup, StartupPhase::Replaying { needs_check: false } | StartupPhase::Ready)
             && !self.ownership.is_joining()
     }
 
     pub(super) fn caught_up(&mut self) {
-        self.stage = match self.stage {
+        self.startup = match self.startup {
             StartupPhase::Replaying { needs_check: true } => StartupPhase::Checking { after: None },
             _ if self.ownership.is_joining() => StartupPhase::Saving,
             _ => StartupPhase::Ready,
@@ -30,12 +30,12 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
 
     /// Returns to `stage`, from which all listed blocks are checked.
     pub(super) fn restart_check(&mut self, stage: StartupPhase) {
-        self.stage = stage;
+        self.startup = stage;
         self.checks.values_mut().for_each(|check| check.is_outdated = true);
     }
 
     pub(super) fn begin_check(&self, effects: &mut Effects<Block, Waiter>) {
-        if let StartupPhase::Checking { after } = &self.stage {
+        if let StartupPhase::Checking { after } = &self.startup {
             effects.push(LookUp::ListedPage { after: after.clone() }.into());
         }
     }
@@ -52,7 +52,7 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
     pub(super) fn end_check(&mut self, ticket: Ticket) {
         let Some(check) = self.checks.redeem(ticket).filter(|check| !check.is_outdated) else { return };
         self.progress += 1;
-        self.stage = match check.next {
+        self.startup = match check.next {
             Some(next) => StartupPhase::Checking { after: Some(next) },
             None if self.counts.missing > 0 || self.ownership.is_joining() => StartupPhase::Saving,
             None => StartupPhase::Ready,

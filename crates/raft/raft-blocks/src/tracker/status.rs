@@ -88,10 +88,11 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
         report
     }
 
-    /// The member is *complete* exactly if this is `Some(0)`, which invariants 1, 3 and 4 rely on. `None` while it is
-    /// joining, hasn't checked its store since the start, or is replacing its list.
+    /// The member is *complete* if this is `Some(0)`, unless its list has failed, which the owner's view adds.
+    /// Invariants 1, 3 and 4 rely on that, through `BlockHealth::is_complete`. `None` while the member is joining, hasn't
+    /// checked its store since the start, or is replacing its list.
     fn blocks_until_complete(&self) -> Option<u64> {
-        let is_known = self.is_checked() && self.install != RestorePhase::Listing;
+        let is_known = self.is_joined_and_checked() && self.restore != RestorePhase::Listing;
         let missing_but_not_lost = self.counts.missing.saturating_sub(self.counts.lost);
         let repaired = self.unflushed_repairs();
         // Blocks that wait for space are durable in the log or the saved state, but such a member shouldn't take on more.
@@ -137,6 +138,6 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
 
     #[cfg(test)]
     pub(crate) fn is_restoring(&self) -> bool {
-        self.install != RestorePhase::Finished
+        self.restore != RestorePhase::Finished
     }
 }

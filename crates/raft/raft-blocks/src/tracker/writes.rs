@@ -110,7 +110,7 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
         let keys = Vec::from_iter(fetched.iter().map(|(facts, _)| facts.key.clone()));
         // Store nothing until the startup check has been saved: a power cut may tear a fetched copy, and the next start
         // notices that only if the saved state records the block as missing.
-        if !self.is_checked() {
+        if !self.is_joined_and_checked() {
             for (facts, fetched) in fetched {
                 self.queue.add(&facts.key);
                 effects.push(Effect::ServeReads(self.queue.take_waiters(&facts.key), fetched.block));
