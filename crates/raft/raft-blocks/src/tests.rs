@@ -11,6 +11,7 @@ mod cids;
 mod costs;
 mod decoding;
 mod directories;
+mod explore;
 mod faults;
 mod flushes;
 mod formats;
