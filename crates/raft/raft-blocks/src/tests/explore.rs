@@ -1,5 +1,6 @@
 mod bounds;
 mod invariants;
+mod known_bugs;
 mod member;
 mod model;
 mod owner;

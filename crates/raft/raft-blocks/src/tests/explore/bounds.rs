@@ -1,5 +1,6 @@
 //! What an exploration starts from, and how often each thing may happen in it.
 
+use crate::tests::explore::known_bugs::KnownBug;
 use crate::tests::explore::store::BlockSet;
 
 #[derive(Clone, Copy)]
@@ -22,6 +23,8 @@ pub(super) struct Bounds {
     pub(super) rewrites_files: bool,
     /// Whether the store's flush does nothing. Only the negative control sets this.
     pub(super) ignores_flushes: bool,
+    /// The known bug for which the rules make no exception.
+    pub(super) shown_bug: Option<KnownBug>,
     pub(super) budget: Budget,
 }
 
@@ -38,6 +41,7 @@ impl Bounds {
         has_recognised_peer: false,
         rewrites_files: true,
         ignores_flushes: false,
+        shown_bug: None,
         budget: Budget::NONE,
     };
 }

@@ -156,13 +156,11 @@ impl Model {
     }
 
     /// A catch-up deletes the files of puts that its list lacks only with consent.
-    pub(super) fn excuse_untracked_files(&mut self) {
-        for block in self.bounds().blocks.without(self.rows.listed) {
-            if !self.has_consent() {
-                self.file_mut(block).may_stay = true;
-            } else if self.log.contains(&Command::Put(block)) {
-                self.file_mut(block).is_protected = false;
-            }
+    pub(super) const fn note_salvage(&mut self, block: Block) {
+        if self.has_consent() && !self.record.is_joining {
+            self.file_mut(block).is_protected = false;
+        } else if !self.rows.listed.has(block) {
+            self.file_mut(block).may_stay = true;
         }
     }
 

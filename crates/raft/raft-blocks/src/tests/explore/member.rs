@@ -127,6 +127,7 @@ impl Model {
         let is_new = self.mounted != self.truth.home;
         self.note(is_new, Situation::MountPointClaimed);
         self.note(!is_new, Situation::ReturnedVolumeClaimed);
+        self.excuse_outdated_reads(BlockSet::BOTH);
         self.truth.home = self.mounted;
         self.abandon(1 - self.mounted);
     }
@@ -155,7 +156,7 @@ impl Model {
 
     fn begin_list(&mut self, list: BlockSet) {
         self.install = Some(Install { list, phase: InstallPhase::Listing });
-        self.excuse_untracked_files();
+        self.excuse_revived_files(list);
         self.begin_inquiry(Event::RestoreBegan);
         self.restore_key(0, list, SnapshotOrigin::Foreign);
     }
@@ -171,6 +172,7 @@ impl Model {
         for index in self.applied..self.log.len() {
             if let Command::Put(block) = self.log[index] {
                 self.note(list.has(block), Situation::PutSalvaged);
+                self.note_salvage(block);
                 self.restore_block(block);
             }
         }

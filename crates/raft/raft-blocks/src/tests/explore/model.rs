@@ -197,7 +197,7 @@ impl Hash for Notes {
 }
 
 impl Model {
-    /// A member that has just started.
+    /// A member that has nothing to do, or one that is about to join.
     pub(super) fn new(bounds: Bounds) -> Self {
         let empty = Volume { files: [File::ABSENT; 2], label: None };
         let mut model = Self {
@@ -226,9 +226,12 @@ impl Model {
             *model.file_mut(block) = File::flushed(Content::Intact);
         }
         for block in bounds.brought {
-            *model.file_mut(block) = File { is_protected: true, may_stay: true, ..File::flushed(Content::Intact) };
+            *model.file_mut(block) = File::BROUGHT;
         }
         model.start();
+        while let Some(step) = model.own_steps().first().filter(|_| !bounds.is_joining) {
+            model = model.after(*step);
+        }
         model
     }
 

@@ -60,8 +60,8 @@ impl Model {
         self.end_read(read);
     }
 
-    pub(super) fn wait_for_repair(&mut self, block: Block) {
-        self.report_unread(block, ReadResult::Absent);
+    pub(super) fn wait_for_repair(&mut self, block: Block, outcome: Outcome) {
+        self.report_unread(block, if outcome == Outcome::Failed { ReadResult::Failed } else { ReadResult::Absent });
         self.handle(Event::ReadWaits { key: self.key(block), source: CopySource::Repair, waiter: () });
     }
 

@@ -45,7 +45,7 @@ pub(super) enum Step {
     BeginReadForPeer(Block, Outcome),
     EndReadForPeer,
     /// A client's read finds no copy, and waits for a repair.
-    ClientWaits(Block),
+    ClientWaits(Block, Outcome),
 
     /// A snapshot with this list arrives. The log that it replaces may end with a put that wasn't applied.
     BeginInstall(BlockSet, Option<Block>),
@@ -220,7 +220,9 @@ impl Model {
                 add(running.read.is_none(), Step::BeginReadForPeer(block, Outcome::Done));
                 add(running.read.is_none() && budget.read_errors > 0, Step::BeginReadForPeer(block, Outcome::Failed));
                 let has_copy = self.is_pending(block) || self.file(block).content == Content::Intact;
-                add(rows.listed.has(block) && !has_copy, Step::ClientWaits(block));
+                add(rows.listed.has(block) && !has_copy, Step::ClientWaits(block, Outcome::Done));
+                let can_fail = budget.read_errors > 0 && !self.is_pending(block);
+                add(rows.listed.has(block) && can_fail, Step::ClientWaits(block, Outcome::Failed));
             }
             add(budget.untracked_calls > 0 && running.write.is_none(), Step::DeleteUntracked(block));
         }
@@ -295,11 +297,10 @@ impl Model {
             Step::BeginRepairRead(Outcome::Failed) => budget.read_errors -= 1,
             Step::PeerResponds(Response::Denial | Response::Silence) => budget.denials -= 1,
             Step::BeginInquiry => budget.inquiries -= 1,
-            Step::BeginReadForPeer(_, outcome) => {
+            Step::BeginReadForPeer(_, outcome) | Step::ClientWaits(_, outcome) => {
                 budget.reads -= 1;
                 budget.read_errors -= u8::from(outcome == Outcome::Failed);
             }
-            Step::ClientWaits(_) => budget.reads -= 1,
             Step::BeginInstall(_, put) => {
                 budget.installs -= 1;
                 budget.puts -= u8::from(put.is_some());
@@ -345,7 +346,7 @@ impl Model {
             Step::BeginInquiry => self.begin_inquiry(Event::InquiryRequested),
             Step::BeginReadForPeer(block, outcome) => self.begin_read_for_peer(block, outcome),
             Step::EndReadForPeer => self.end_read_for_peer(),
-            Step::ClientWaits(block) => self.wait_for_repair(block),
+            Step::ClientWaits(block, outcome) => self.wait_for_repair(block, outcome),
 
             Step::BeginInstall(list, put) => self.begin_install(list, put),
             Step::FinishList => self.finish_list(),

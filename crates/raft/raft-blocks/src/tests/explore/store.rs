@@ -102,6 +102,7 @@ pub(super) struct File {
 
 impl File {
     pub(super) const ABSENT: Self = Self::flushed(Content::Absent);
+    pub(super) const BROUGHT: Self = Self { is_protected: true, may_stay: true, ..Self::flushed(Content::Intact) };
 
     pub(super) const fn flushed(content: Content) -> Self {
         Self { content, outcomes: content as u8, flushed_outcomes: 0, is_protected: false, may_stay: false }

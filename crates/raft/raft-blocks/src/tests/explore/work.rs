@@ -49,12 +49,16 @@ impl Model {
     pub(super) fn end_write(&mut self, outcome: Outcome) {
         let Write { ticket, kind, blocks } = self.running.write.take().unwrap();
         for block in blocks {
+            if kind == WriteKind::Fetched {
+                self.excuse_rewritten_file(block);
+            }
             if kind == WriteKind::Removal {
                 self.note(self.rows.listed.has(block), Situation::ListedDuringRemoval);
                 self.file_mut(block).delete();
             } else {
                 self.put_file(block, outcome);
             }
+            // A power cut may tear the repair that a read error has started, as the crate documentation says.
             if kind == WriteKind::Fetched && self.running.repair.is_some_and(|repair| repair.unreadable.has(block)) {
                 self.excuse_damage(block);
             }

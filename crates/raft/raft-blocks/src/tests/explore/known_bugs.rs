@@ -1,0 +1,55 @@
+//! The bugs that the exploration has found, and that aren't fixed yet.
+//!
+//! Each has one exception from the rules, as narrow as possible, so that the search can go on to find others. A test
+//! shows each bug by removing its exception. Whoever fixes a bug deletes both.
+
+use crate::tests::explore::model::{Command, Model};
+use crate::tests::explore::store::{Block, BlockSet, Content};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum KnownBug {
+    /// A read finds no file. Before it ends, the block is listed and stored, or the store is claimed. The member then
+    /// denies a block of which it has a copy.
+    OutdatedReadDenies,
+    /// A pending block is deleted after a state that lists it was taken, so that state is saved without a copy. A power
+    /// cut tears the file. A received list that has the block again replaces the log with the delete, and the member
+    /// trusts the torn file.
+    ListRevivesTornFile,
+    /// A peer's copy is written over the intact file of another CID with the same multihash. Neither the log nor the
+    /// saved state protects that other block from a power cut.
+    FetchRewritesSharedFile,
+}
+
+impl Model {
+    fn tolerates(&self, bug: KnownBug) -> bool {
+        self.bounds().shown_bug != Some(bug)
+    }
+
+    /// Called when `blocks` are listed, or their store is claimed.
+    pub(super) fn excuse_outdated_reads(&mut self, blocks: BlockSet) {
+        if self.tolerates(KnownBug::OutdatedReadDenies) {
+            let of_repair = self.running.repair.as_mut().and_then(|repair| repair.read.as_mut());
+            for read in self.running.read.iter_mut().chain(of_repair) {
+                read.may_deny |= blocks.has(read.block);
+            }
+        }
+    }
+
+    /// Called before `list` replaces the member's list.
+    pub(super) fn excuse_revived_files(&mut self, list: BlockSet) {
+        for block in list.and(self.rows.listed) {
+            let is_deleted = self.log[self.applied..].contains(&Command::Delete(block));
+            if is_deleted && self.file(block).content == Content::Torn && self.tolerates(KnownBug::ListRevivesTornFile) {
+                self.excuse_damage(block);
+            }
+        }
+    }
+
+    /// Called before a peer's copy of `block` is written.
+    pub(super) fn excuse_rewritten_file(&mut self, block: Block) {
+        let is_rewritten = self.bounds().rewrites_files && self.file(block).content == Content::Intact;
+        if is_rewritten && self.bounds().shares_file && self.tolerates(KnownBug::FetchRewritesSharedFile) {
+            self.excuse_damage(block);
+        }
+    }
+}
