@@ -160,7 +160,9 @@ impl Model {
         if self.has_consent() && !self.record.is_joining {
             self.file_mut(block).is_protected = false;
         } else if !self.rows.listed.has(block) {
-            self.file_mut(block).may_stay = true;
+            let index = self.file_index(block);
+            self.volumes[0].files[index].may_stay = true;
+            self.volumes[1].files[index].may_stay = true;
         }
     }
 

@@ -3,7 +3,7 @@
 //! Each has one exception from the rules, as narrow as possible, so that the search can go on to find others. A test
 //! shows each bug by removing its exception. Whoever fixes a bug deletes both.
 
-use crate::tests::explore::model::{Command, Model};
+use crate::tests::explore::model::{Command, Model, WriteKind};
 use crate::tests::explore::store::{Block, BlockSet, Content};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,9 +15,12 @@ pub(super) enum KnownBug {
     /// cut tears the file. A received list that has the block again replaces the log with the delete, and the member
     /// trusts the torn file.
     ListRevivesTornFile,
-    /// A peer's copy is written over the intact file of another CID with the same multihash. Neither the log nor the
-    /// saved state protects that other block from a power cut.
-    FetchRewritesSharedFile,
+    /// A peer's copy, or a pending block that was deleted meanwhile, is written over a file that has become intact
+    /// since. If the store really writes it again, nothing protects the copy from a power cut until the next flush.
+    UnloggedWriteReplacesCopy,
+    /// A read error at a joining member starts a repair, which verifies a file that the member has brought along. The
+    /// block is then no longer missing, so its delete erases the file although the member still joins.
+    JoiningRepairExposesFile,
 }
 
 impl Model {
@@ -45,11 +48,19 @@ impl Model {
         }
     }
 
-    /// Called before a peer's copy of `block` is written.
-    pub(super) fn excuse_rewritten_file(&mut self, block: Block) {
+    /// Called before `block` is written to the store.
+    pub(super) fn excuse_unlogged_write(&mut self, block: Block, kind: WriteKind) {
+        let is_unlogged = kind == WriteKind::Fetched || !self.is_pending(block);
         let is_rewritten = self.bounds().rewrites_files && self.file(block).content == Content::Intact;
-        if is_rewritten && self.bounds().shares_file && self.tolerates(KnownBug::FetchRewritesSharedFile) {
+        if is_unlogged && is_rewritten && self.tolerates(KnownBug::UnloggedWriteReplacesCopy) {
             self.excuse_damage(block);
+        }
+    }
+
+    /// Called when a repair has read an intact copy of `block`.
+    pub(super) fn excuse_verified_file(&mut self, block: Block) {
+        if self.record.is_joining && self.tolerates(KnownBug::JoiningRepairExposesFile) {
+            self.file_mut(block).is_protected = false;
         }
     }
 }

@@ -244,8 +244,12 @@ impl Model {
         if self.bounds().shares_file { BlockSet::BOTH } else { BlockSet::of(block) }
     }
 
+    pub(super) const fn file_index(&self, block: Block) -> usize {
+        if self.bounds().shares_file { 0 } else { block }
+    }
+
     pub(super) const fn file_on(&self, volume: usize, block: Block) -> File {
-        self.volumes[volume].files[if self.bounds().shares_file { 0 } else { block }]
+        self.volumes[volume].files[self.file_index(block)]
     }
 
     pub(super) const fn file(&self, block: Block) -> File {
@@ -253,7 +257,7 @@ impl Model {
     }
 
     pub(super) const fn file_mut(&mut self, block: Block) -> &mut File {
-        let index = if self.bounds().shares_file { 0 } else { block };
+        let index = self.file_index(block);
         &mut self.volumes[self.mounted].files[index]
     }
 

@@ -49,13 +49,11 @@ impl Model {
     pub(super) fn end_write(&mut self, outcome: Outcome) {
         let Write { ticket, kind, blocks } = self.running.write.take().unwrap();
         for block in blocks {
-            if kind == WriteKind::Fetched {
-                self.excuse_rewritten_file(block);
-            }
             if kind == WriteKind::Removal {
                 self.note(self.rows.listed.has(block), Situation::ListedDuringRemoval);
                 self.file_mut(block).delete();
             } else {
+                self.excuse_unlogged_write(block, kind);
                 self.put_file(block, outcome);
             }
             // A power cut may tear the repair that a read error has started, as the crate documentation says.
