@@ -70,7 +70,10 @@ impl Model {
             if is_claimed && !self.truth.unnoticed.has(block) {
                 let is_readable =
                     self.file(block).content == Content::Intact || self.aliases(block).any(|it| self.is_pending(it));
-                self.require(is_readable && self.has_durable_copy(self.mounted, block), Rule::CompleteMemberHasAllBlocks);
+                self.require(
+                    is_readable && self.has_durable_copy(self.mounted, block),
+                    Rule::CompleteMemberHasAllBlocks,
+                );
             }
         }
         self.require(!is_complete || !self.record.is_joining, Rule::CompleteMemberHasAllBlocks);
@@ -88,8 +91,10 @@ impl Model {
             self.truth.damaged.set(block, false);
             self.truth.unnoticed.set(block, false);
         }
-        if is_listed && !self.record.is_joining {
+        if !self.record.is_joining && (is_listed || self.saved.listed.has(block)) {
             self.file_mut(block).is_protected = false;
+        }
+        if is_listed && !self.record.is_joining {
             let is_counted = !self.rows.missing.has(block) && self.running.write.is_none() && self.has_applied_all();
             if is_counted && file.is_durable() && self.mounted == self.truth.home {
                 self.truth.owed.set(block, true);
@@ -100,7 +105,10 @@ impl Model {
             let is_in_snapshot = self.running.full_snapshot.is_some_and(|list| list.has(block));
             self.note(is_deleted && self.rows.listed.overlaps(self.aliases(block)), Situation::FileKeptForAlias);
             self.note(is_in_snapshot && !self.saved.listed.has(block), Situation::FileKeptForSnapshot);
-            self.note(self.record.is_joining && self.log.contains(&Command::Delete(block)), Situation::FileKeptWhileJoining);
+            self.note(
+                self.record.is_joining && self.log.contains(&Command::Delete(block)),
+                Situation::FileKeptWhileJoining,
+            );
         }
     }
 

@@ -42,7 +42,8 @@ impl Model {
     pub(super) fn excuse_revived_files(&mut self, list: BlockSet) {
         for block in list.and(self.rows.listed) {
             let is_deleted = self.log[self.applied..].contains(&Command::Delete(block));
-            if is_deleted && self.file(block).content == Content::Torn && self.tolerates(KnownBug::ListRevivesTornFile) {
+            if is_deleted && self.file(block).content == Content::Torn && self.tolerates(KnownBug::ListRevivesTornFile)
+            {
                 self.excuse_damage(block);
             }
         }

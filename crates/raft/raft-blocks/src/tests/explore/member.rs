@@ -71,7 +71,8 @@ impl Model {
         self.running = Running::default();
         self.applied = 0;
         if self.bounds().has_table {
-            self.rows = Rows { listed: saved.listed, missing: saved.missing, deleted: saved.deleted, ..Rows::default() };
+            self.rows =
+                Rows { listed: saved.listed, missing: saved.missing, deleted: saved.deleted, ..Rows::default() };
             self.tracker = BlockTracker::new(Durability::Durable, self.rows.counts());
             for block in saved.pending {
                 self.handle(Event::Copy(self.facts(block), CopyEvent::Loaded(Some(sized(block)))));

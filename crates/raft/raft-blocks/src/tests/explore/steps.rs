@@ -260,7 +260,10 @@ impl Model {
         }
         if running.repair.is_some() {
             let next = self.repair_step();
-            add(budget.read_errors > 0 && matches!(next, Some(Step::BeginRepairRead(_))), Step::BeginRepairRead(Outcome::Failed));
+            add(
+                budget.read_errors > 0 && matches!(next, Some(Step::BeginRepairRead(_))),
+                Step::BeginRepairRead(Outcome::Failed),
+            );
             for response in [Response::Denial, Response::Silence] {
                 add(budget.denials > 0 && matches!(next, Some(Step::PeerResponds(_))), Step::PeerResponds(response));
             }
