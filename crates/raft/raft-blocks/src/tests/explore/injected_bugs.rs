@@ -20,7 +20,7 @@ const FOUND: &[Case] = &[
     ("UntrackedDeletedDuringAdoption", configurations::unfinished_adoption, Rule::UntrackedFileStays),
     ("JoinErasesBroughtFiles", configurations::joining, Rule::UntrackedFileStays),
     ("HeldBlocksNotInTable", configurations::full_store, Rule::NoCopyIsGivenUp),
-    ("HeldAliasDropped", configurations::shared_file, Rule::CompleteMemberHasAllBlocks),
+    ("HeldAliasDropped", configurations::shared_file, Rule::NoCopyIsGivenUp),
     ("SalvageIgnoresSharedCopy", configurations::install_with_a_shared_file, Rule::NoCopyIsGivenUp),
     ("UnrecognisedStoreTakesHeldBlocks", configurations::puts_without_the_volume, Rule::NoCopyIsGivenUp),
     ("StoreWithoutItsLabelRecognised", configurations::puts_without_the_volume, Rule::NoCopyIsGivenUp),

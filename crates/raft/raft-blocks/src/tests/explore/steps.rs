@@ -215,6 +215,8 @@ impl Model {
                 // `status_in_list` skips a deleted block.
                 let is_new = !is_listed && !rows.deleted.overlaps(self.aliases(block));
                 add(budget.adoptions > 0 && is_new && running.write.is_none(), Step::AdoptOwnFile(block));
+                // The call is made in a linearizable read, which waits for the log to be applied.
+                add(budget.untracked_calls > 0 && running.write.is_none(), Step::DeleteUntracked(block));
             }
             if budget.reads > 0 {
                 add(running.read.is_none(), Step::BeginReadForPeer(block, Outcome::Done));
@@ -224,7 +226,6 @@ impl Model {
                 let can_fail = budget.read_errors > 0 && !self.is_pending(block);
                 add(rows.listed.has(block) && can_fail, Step::ClientWaits(block, Outcome::Failed));
             }
-            add(budget.untracked_calls > 0 && running.write.is_none(), Step::DeleteUntracked(block));
         }
         add(budget.untracked_calls > 0 && self.record.protects_untracked(), Step::GiveUpUntracked);
         add(budget.saves > 0 && self.can_save(), Step::BeginCompaction);
