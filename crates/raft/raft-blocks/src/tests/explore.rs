@@ -146,9 +146,6 @@ fn each_known_bug_breaks_a_rule_without_its_exception() {
     let budget = Budget { puts: 1, adoptions: 1, saves: 1, ..Budget::NONE };
     let bounds = Bounds { blocks: BlockSet::BOTH, shares_file: true, ..Bounds::QUIET };
     show(KnownBug::UnloggedWriteReplacesCopy, budget, bounds, Rule::NoCopyIsGivenUp);
-
-    let budget = Budget { puts: 1, deletes: 1, reads: 1, read_errors: 1, ..Budget::NONE };
-    show(KnownBug::JoiningRepairExposesFile, budget, configurations::joining(), Rule::UntrackedFileStays);
 }
 
 #[track_caller]

@@ -100,8 +100,7 @@ pub(super) fn unfinished_adoption() -> Bounds {
 }
 
 pub(super) fn joining() -> Bounds {
-    let reads = sized(0, 1);
-    let budget = Budget { puts: 1, deletes: 1, reads, read_errors: reads, restarts: 1, ..NONE };
+    let budget = Budget { puts: 1, deletes: 1, reads: 1, read_errors: 1, restarts: sized(0, 1), ..NONE };
     Bounds { budget, is_joining: true, ..ONE_BROUGHT_FILE }
 }
 

@@ -18,9 +18,6 @@ pub(super) enum KnownBug {
     /// A peer's copy, or a pending block that was deleted meanwhile, is written over a file that has become intact
     /// since. If the store really writes it again, nothing protects the copy from a power cut until the next flush.
     UnloggedWriteReplacesCopy,
-    /// A read error at a joining member starts a repair, which verifies a file that the member has brought along. The
-    /// block is then no longer missing, so its delete erases the file although the member still joins.
-    JoiningRepairExposesFile,
 }
 
 impl Model {
@@ -55,13 +52,6 @@ impl Model {
         let is_rewritten = self.bounds().rewrites_files && self.file(block).content == Content::Intact;
         if is_unlogged && is_rewritten && self.tolerates(KnownBug::UnloggedWriteReplacesCopy) {
             self.excuse_damage(block);
-        }
-    }
-
-    /// Called when a repair has read an intact copy of `block`.
-    pub(super) fn excuse_verified_file(&mut self, block: Block) {
-        if self.record.is_joining && self.tolerates(KnownBug::JoiningRepairExposesFile) {
-            self.file_mut(block).is_protected = false;
         }
     }
 }

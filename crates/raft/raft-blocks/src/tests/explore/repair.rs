@@ -96,9 +96,6 @@ impl Model {
     pub(super) fn end_repair_read(&mut self) {
         let read = self.repair().read.take().unwrap();
         let action = self.end_read(read);
-        if read.result == ReadResult::Intact {
-            self.excuse_verified_file(read.block);
-        }
         let repair = self.repair();
         repair.wanted.set(read.block, read.result != ReadResult::Intact);
         repair.unreadable.set(read.block, read.result == ReadResult::Failed);
