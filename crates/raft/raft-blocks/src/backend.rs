@@ -77,7 +77,7 @@ pub(crate) trait BlockStoreBackend: Send + Sync + 'static {
     /// to replace an existing copy that is damaged or unreadable.
     fn put_logged(&self, blocks: &[Self::Block]) -> impl Future<Output = io::Result<()>>;
     /// Stores verified blocks that were fetched from a peer. An existing copy in the store may be this member's only
-    /// one, so it is deleted only if its bytes are known to be wrong.
+    /// one, so it is deleted only if its bytes are known to be wrong, and isn't written again if it is intact.
     fn put_fetched(&self, blocks: &[Self::Block]) -> impl Future<Output = io::Result<UnreadableBlocks>>;
     fn delete_many(&self, ids: &[Self::Id]) -> impl Future<Output = io::Result<()>>;
     fn flush(&self) -> impl Future<Output = io::Result<()>>;

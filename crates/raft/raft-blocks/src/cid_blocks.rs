@@ -232,17 +232,19 @@ impl<S: CidStore> CidBackend<S> {
     /// many stores skip a put for a key that they already have, even if a power cut has torn its bytes, and a write
     /// buffer would hide the damage afterwards.
     async fn inspect(&self, blocks: &[(Cid, Bytes)]) -> BlockCopyInspection {
-        let is_damaged = |cid: Cid| async move {
+        // `None` if the store has no copy.
+        let is_intact = |cid: Cid| async move {
             let may_be_present = self.0.has(&cid).await.unwrap_or(true);
-            Ok(may_be_present && self.get(cid).await?.is_none())
+            Ok(if may_be_present { Some(self.get(cid).await?.is_some()) } else { None })
         };
-        let checks = stream::iter(blocks).map(|(cid, _)| is_damaged(*cid));
-        let results: Vec<io::Result<bool>> = checks.buffered(CALLS_MAX).collect().await;
+        let checks = stream::iter(blocks).map(|(cid, _)| is_intact(*cid));
+        let results: Vec<io::Result<Option<bool>>> = checks.buffered(CALLS_MAX).collect().await;
         let mut inspection = BlockCopyInspection::default();
         for (index, result) in results.into_iter().enumerate() {
             match result {
-                Ok(false) => {}
-                Ok(true) => inspection.damaged.push(index),
+                Ok(None) => {}
+                Ok(Some(true)) => inspection.intact.push(index),
+                Ok(Some(false)) => inspection.damaged.push(index),
                 Err(error) => {
                     inspection.unreadable.insert(index, error);
                 }
@@ -251,19 +253,23 @@ impl<S: CidStore> CidBackend<S> {
         inspection
     }
 
-    /// Deletes the copies at the `doubtful` indexes of `blocks`, and then puts all blocks.
-    async fn replace(&self, blocks: &[(Cid, Bytes)], doubtful: impl Iterator<Item = usize>) -> io::Result<()> {
-        let doubtful = Vec::from_iter(doubtful.filter_map(|index| Some(blocks.get(index)?.0)));
+    /// Deletes the `doubtful` copies, and then puts `blocks`.
+    async fn replace(&self, doubtful: &[Cid], blocks: &[(Cid, Bytes)]) -> io::Result<()> {
         if !doubtful.is_empty() {
-            self.delete_many(&doubtful).await?;
+            self.delete_many(doubtful).await?;
         }
-        self.0.put_many(blocks).await.map_err(|error| store_failed(&*error))
+        if blocks.is_empty() { Ok(()) } else { self.0.put_many(blocks).await.map_err(|error| store_failed(&*error)) }
     }
 }
 
-/// The store's copies that aren't known to be intact, by their index in a batch.
+fn cids_at(blocks: &[(Cid, Bytes)], indexes: impl Iterator<Item = usize>) -> Vec<Cid> {
+    indexes.filter_map(|index| Some(blocks.get(index)?.0)).collect()
+}
+
+/// The store's existing copies, by their index in a batch, in ascending order.
 #[derive(Default)]
 struct BlockCopyInspection {
+    intact: Vec<usize>,
     damaged: Vec<usize>,
     unreadable: UnreadableBlocks,
 }
@@ -349,21 +355,23 @@ impl<S: CidStore> BlockStoreBackend for CidBackend<S> {
     }
 
     async fn put_logged(&self, blocks: &[(Cid, Bytes)]) -> io::Result<()> {
-        let BlockCopyInspection { damaged, unreadable } =
+        let BlockCopyInspection { damaged, unreadable, .. } =
             if S::PUTS_REPLACE_DAMAGED_COPIES { BlockCopyInspection::default() } else { self.inspect(blocks).await };
-        self.replace(blocks, damaged.into_iter().chain(unreadable.into_keys())).await
+        self.replace(&cids_at(blocks, damaged.into_iter().chain(unreadable.into_keys())), blocks).await
     }
 
     async fn put_fetched(&self, blocks: &[(Cid, Bytes)]) -> io::Result<UnreadableBlocks> {
         let before = self.inspect(blocks).await;
-        self.replace(blocks, before.damaged.into_iter()).await?;
+        let needed = blocks.iter().enumerate().filter(|(index, _)| before.intact.binary_search(index).is_err());
+        let needed = Vec::from_iter(needed.map(|(_, block)| block.clone()));
+        self.replace(&cids_at(blocks, before.damaged.into_iter()), &needed).await?;
         if before.unreadable.is_empty() {
             return Ok(before.unreadable);
         }
         // Some copies were unreadable before the put, so check them again: the put may have replaced them, or the read
         // errors may have been transient. Report a copy with wrong bytes as unreadable too; the next repair attempt
         // deletes it.
-        let BlockCopyInspection { damaged, mut unreadable } = self.inspect(blocks).await;
+        let BlockCopyInspection { damaged, mut unreadable, .. } = self.inspect(blocks).await;
         unreadable.extend(damaged.into_iter().map(|index| (index, io::Error::other("the store kept a damaged copy"))));
         Ok(unreadable)
     }

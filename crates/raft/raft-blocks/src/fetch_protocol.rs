@@ -108,7 +108,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
 
     /// Reads and verifies this member's copy of a block. If there is none, the result says how certain that absence is.
     pub(crate) fn find(&self, key: &Key, purpose: ReadPurpose) -> io::Result<LocalBlockRead<B::Block>> {
-        let Some(Action::Read(ticket)) = self.owner.handle(Event::ReadRequested(purpose))? else {
+        let Some(Action::Read(ticket)) = self.owner.handle(Event::ReadRequested(key.clone(), purpose))? else {
             return Ok(LocalBlockRead::Nothing(BlockAbsenceVerdict::Unknown));
         };
         let running = self.owner.guard(Event::ReadEnded { ticket, key: key.clone(), result: ReadResult::Failed });

@@ -141,7 +141,7 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
             Event::NotRead(keys, fault) => {
                 effects.extend(keys.into_iter().map(|key| LookUp::Copy(key, CopyEvent::NotRead(fault.clone())).into()));
             }
-            Event::ReadRequested(purpose) => effects.push(self.begin_read(purpose).into()),
+            Event::ReadRequested(key, purpose) => effects.push(self.begin_read(key, purpose).into()),
             Event::ReadEnded { ticket, key, result } => self.end_read(ticket, key, result, effects),
 
             Event::ReadWaits { key, source, waiter } => self.add_waiter(&key, source, waiter, effects),

@@ -115,7 +115,7 @@ impl BlockList {
             }
             ListEdit::RecordDeletes => self.rules_mut().recent_deletes = Some(RecentDeletes::new()),
             ListEdit::NoteDelete(key) => {
-                self.rules_mut().recent_deletes.iter_mut().for_each(|deletes| deletes.push(key))
+                self.rules_mut().recent_deletes.iter_mut().for_each(|deletes| deletes.push(key));
             }
             ListEdit::ReplaceRules(rules) if rules == self.rules => {}
             ListEdit::ReplaceRules(rules) => *self.rules_mut() = rules,

@@ -14,14 +14,11 @@
 //!
 //! The model leaves out volatile and unlabelled stores, the restore of a full snapshot, a volume that is unmounted
 //! under a running member, holds, void adoptions, sets of several pages, the size limits, and time.
-//!
-//! The rules have an exception for each of the [`known_bugs`].
 
 mod bounds;
 mod configurations;
 mod injected_bugs;
 mod invariants;
-mod known_bugs;
 mod member;
 mod model;
 mod owner;
@@ -31,80 +28,96 @@ mod steps;
 mod store;
 mod work;
 
-use self::bounds::{Bounds, Budget};
+use blockraft_test_inputs::sized;
+
+use self::bounds::Bounds;
+use self::configurations::Size;
 use self::invariants::{Rule, Situation};
-use self::known_bugs::KnownBug;
 use self::search::explore;
-use self::store::BlockSet;
 
 #[test]
 fn two_blocks_in_a_table_outlast_a_power_cut() {
+    let size = sized(Size::Small, Size::Full);
     check(
-        configurations::two_blocks_in_a_table(),
+        configurations::two_blocks_in_a_table(size),
         &[Situation::FileTorn, Situation::FileDeleted, Situation::ListedDuringRemoval],
     );
 }
 
 #[test]
 fn two_blocks_in_memory_outlast_a_power_cut() {
-    check(configurations::two_blocks_in_memory(), &[Situation::FileTorn]);
+    let size = sized(Size::Small, Size::Full);
+    check(configurations::two_blocks_in_memory(size), &[Situation::FileTorn]);
 }
 
 #[test]
 fn a_shared_file_stays_while_either_cid_is_listed() {
-    check(configurations::shared_file(), &[Situation::FileKeptForAlias, Situation::FileTorn, Situation::FileDeleted]);
-    check(configurations::adoption_of_a_shared_file(), &[Situation::FileKeptForAlias]);
+    let size = sized(Size::Small, Size::Full);
+    check(
+        configurations::shared_file(size),
+        &[Situation::FileKeptForAlias, Situation::FileTorn, Situation::FileDeleted],
+    );
+    check(configurations::adoption_of_a_shared_file(size), &[Situation::FileKeptForAlias]);
 }
 
 #[test]
 fn a_failed_write_or_flush_loses_no_block() {
-    check(configurations::failing_store(), &[Situation::WriteFailed, Situation::FlushFailed]);
+    let size = sized(Size::Small, Size::Full);
+    check(configurations::failing_store(size), &[Situation::WriteFailed, Situation::FlushFailed]);
 }
 
 #[test]
 fn blocks_that_wait_for_space_are_saved() {
-    check(configurations::full_store(), &[Situation::PendingBlockLoaded]);
+    let size = sized(Size::Small, Size::Full);
+    check(configurations::full_store(size), &[Situation::PendingBlockLoaded]);
 }
 
 #[test]
 fn only_a_lack_of_space_lets_a_delete_skip_its_save() {
-    check(configurations::failing_saves(), &[Situation::FileDeletedWithoutSave]);
+    let size = sized(Size::Small, Size::Full);
+    check(configurations::failing_saves(size), &[Situation::FileDeletedWithoutSave]);
 }
 
 #[test]
 fn a_damaged_file_is_repaired_across_restarts() {
+    let size = sized(Size::Small, Size::Full);
     let situations = [Situation::CheckFoundAbsentFile, Situation::FetchPostponed, Situation::FileTorn];
-    check(configurations::damage_and_restarts(), &situations);
-    check(configurations::damaged_shared_file(), &situations);
+    check(configurations::damage_and_restarts(size), &situations);
+    check(configurations::damaged_shared_file(size), &situations);
 }
 
 #[test]
 fn a_repair_undoes_no_delete() {
-    check(configurations::damage_and_deletes(), &[Situation::DeletedDuringFetch]);
+    let size = sized(Size::Small, Size::Full);
+    check(configurations::damage_and_deletes(size), &[Situation::DeletedDuringFetch]);
 }
 
 #[test]
 fn a_block_is_lost_only_if_every_member_denies_it() {
-    check(configurations::denials(), &[Situation::BlockDenied, Situation::BlockLost, Situation::DenialOutdated]);
-    check(configurations::denials_without_the_volume(), &[Situation::DenialUnconfirmed]);
+    let size = sized(Size::Small, Size::Full);
+    check(configurations::denials(size), &[Situation::BlockDenied, Situation::BlockLost, Situation::DenialOutdated]);
+    check(configurations::denials_without_the_volume(size), &[Situation::DenialUnconfirmed]);
 }
 
 #[test]
 fn an_earlier_delete_erases_no_adopted_file() {
-    check(configurations::adoption_after_a_delete(), &[Situation::ListedDuringRemoval, Situation::ReadRepeated]);
+    let size = sized(Size::Small, Size::Full);
+    check(configurations::adoption_after_a_delete(size), &[Situation::ListedDuringRemoval, Situation::ReadRepeated]);
 }
 
 #[test]
 fn a_received_list_keeps_the_copies_of_the_replaced_log() {
+    let size = sized(Size::Small, Size::Full);
     let situations = [Situation::PutSalvaged, Situation::InstallRepeated, Situation::FileTorn, Situation::FileDeleted];
-    check(configurations::install_in_a_table(), &situations);
-    check(configurations::install_in_memory(), &situations);
-    check(configurations::install_with_a_shared_file(), &situations);
+    check(configurations::install_in_a_table(size), &situations);
+    check(configurations::install_in_memory(size), &situations);
+    check(configurations::install_with_a_shared_file(size), &situations);
 }
 
 #[test]
 fn a_full_snapshot_keeps_its_files() {
-    check(configurations::full_snapshot(), &[Situation::FileKeptForSnapshot, Situation::FileDeleted]);
+    let size = sized(Size::Small, Size::Full);
+    check(configurations::full_snapshot(size), &[Situation::FileKeptForSnapshot, Situation::FileDeleted]);
 }
 
 #[test]
@@ -116,36 +129,41 @@ fn an_untracked_file_is_deleted_only_with_consent() {
 
 #[test]
 fn a_joining_member_keeps_its_files() {
-    check(configurations::joining(), &[Situation::FileKeptWhileJoining]);
+    let size = sized(Size::Small, Size::Full);
+    check(configurations::joining(size), &[Situation::FileKeptWhileJoining]);
 }
 
 #[test]
 fn an_unmounted_volume_loses_no_put_and_misses_no_delete() {
+    let size = sized(Size::Small, Size::Full);
     let situations = [Situation::MountPointClaimed, Situation::ReturnedVolumeClaimed];
-    check(configurations::deletes_without_the_volume(), &situations);
-    check(configurations::puts_without_the_volume(), &situations);
-    check(configurations::puts_without_the_volume_beside_a_peer(), &situations);
+    check(configurations::deletes_without_the_volume(size), &situations);
+    check(configurations::puts_without_the_volume(size), &situations);
+    check(configurations::puts_without_the_volume_beside_a_peer(size), &situations);
 }
 
 #[test]
 fn the_exploration_notices_a_store_that_ignores_flushes() {
-    assert_breaks(Bounds { ignores_flushes: true, ..configurations::two_blocks_in_a_table() }, Rule::NoCopyIsGivenUp);
+    assert_breaks(
+        Bounds { ignores_flushes: true, ..configurations::two_blocks_in_a_table(Size::Small) },
+        Rule::NoCopyIsGivenUp,
+    );
 }
 
 #[test]
-fn each_known_bug_breaks_a_rule_without_its_exception() {
-    let show = |bug, budget, bounds, rule| assert_breaks(Bounds { shown_bug: Some(bug), budget, ..bounds }, rule);
+fn a_read_that_a_put_overtakes_denies_nothing() {
+    check(configurations::put_during_a_read(), &[]);
+}
 
-    let budget = Budget { puts: 1, reads: 1, ..Budget::NONE };
-    show(KnownBug::OutdatedReadDenies, budget, Bounds::QUIET, Rule::DenialIsTrue);
+#[test]
+fn a_received_list_revives_no_torn_file() {
+    check(configurations::install_after_a_delete(), &[Situation::FileTorn, Situation::InstallRepeated]);
+    check(configurations::install_after_a_refused_save(), &[Situation::FileDeletedWithoutSave, Situation::FileTorn]);
+}
 
-    let budget = Budget { puts: 1, deletes: 1, saves: 1, installs: 1, restarts: 1, ..Budget::NONE };
-    let bounds = Bounds { rewrites_files: false, ..Bounds::QUIET };
-    show(KnownBug::ListRevivesTornFile, budget, bounds, Rule::CompleteMemberHasAllBlocks);
-
-    let budget = Budget { puts: 1, adoptions: 1, saves: 1, ..Budget::NONE };
-    let bounds = Bounds { blocks: BlockSet::BOTH, shares_file: true, ..Bounds::QUIET };
-    show(KnownBug::UnloggedWriteReplacesCopy, budget, bounds, Rule::NoCopyIsGivenUp);
+#[test]
+fn a_fetch_rewrites_no_file_that_another_cid_has_stored() {
+    check(configurations::fetch_of_a_shared_file(), &[]);
 }
 
 #[track_caller]

@@ -7,7 +7,7 @@ use crate::key::Key;
 use crate::tests::cids::with;
 use crate::tests::group::{Group, assert_says};
 use crate::tests::state::{bytes, restore};
-use crate::tests::store::{Cids, Store, WriteOutcome, cid, put};
+use crate::tests::store::{Cids, Store, WriteOutcome, cid, data, put};
 
 /// A member that has received the list of block 1.
 fn with_list() -> (Cids, Store) {
@@ -33,6 +33,16 @@ pub(super) fn a_fetched_block_is_missing_until_it_is_flushed() {
     assert_eq!(blocks.missing_blocks(), Some(1));
     blocks.0.flush().unwrap();
     assert_eq!(blocks.missing_blocks(), Some(0));
+}
+
+#[test]
+pub(super) fn a_fetch_leaves_a_file_alone_that_has_become_intact() {
+    let (blocks, store) = with_list();
+    let keys = vec![Key::new(&cid(1).to_bytes())];
+    let response = with([1]).0.0.respond(&postcard::to_vec(&keys).unwrap());
+    store.overwrite(&cid(1), Some(data(1)));
+    store.fail(Some("put_many"));
+    assert_eq!(blocks.0.store_response(&keys, &response).unwrap().stored, 1);
 }
 
 #[test]

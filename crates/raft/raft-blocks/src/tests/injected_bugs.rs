@@ -72,6 +72,7 @@ fn each_injected_bug_of_a_replicated_block_store_fails_a_test() {
         ("MissingSetNotInSnapshot", flushes::a_restart_does_not_trust_the_copy_of_a_missing_block),
         ("MissingSetNotInTable", flushes::a_restart_does_not_trust_the_copy_of_a_missing_block),
         ("FetchedBlockCountedUnflushed", flushes::a_fetched_block_is_missing_until_it_is_flushed),
+        ("FetchRewritesIntactFile", flushes::a_fetch_leaves_a_file_alone_that_has_become_intact),
         ("TableWrittenWithoutStoreFlush", lists::the_table_is_never_ahead_of_the_store),
         ("TableWrittenBeforeStoreFlush", flushes::the_table_is_not_written_if_the_flush_of_the_store_fails),
         ("FullStoreAdmitsPuts", full_stores::one_full_voter_stops_puts_at_all_members_until_it_has_space_or_is_down),

@@ -118,7 +118,7 @@ fn end_removal(tracker: &mut Tracker, ticket: Ticket) {
 }
 
 fn begin_read(tracker: &mut Tracker) -> Ticket {
-    let effects = handle(tracker, Event::ReadRequested(ReadPurpose::Verify));
+    let effects = handle(tracker, Event::ReadRequested(key(), ReadPurpose::Verify));
     let [Effect::Act(Action::Read(ticket))] = effects[..] else { panic!("{effects:?}") };
     ticket
 }

@@ -24,6 +24,7 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
 
     pub(super) fn adopt(&mut self, facts: &CopyFacts, effects: &mut Effects<Block, Waiter>) {
         self.counts.listed += 1;
+        self.unsettle_reads_of(&facts.key);
         self.make_missing(facts, effects);
     }
 
@@ -43,7 +44,12 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
 
     pub(super) fn begin_restore(&mut self, effects: &mut Effects<Block, Waiter>) {
         self.restore = RestorePhase::Listing;
-        self.reads.values_mut().for_each(|read| read.is_unsettled = true);
+        self.unsettle_all_reads();
+        // The snapshot may list a block again that was deleted since the saved state, which still trusts its file. If a
+        // power cut tore a fetched copy, the next start would repeat the restore on that state, and not notice.
+        if self.has_unsaved_deletes() || self.removals.was_save_refused {
+            self.postpone_fetches_until_saved();
+        }
         self.begin_inquiry(effects);
     }
 

@@ -23,7 +23,10 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
 
     /// *Stored*: the store has taken these pending blocks, which have `bytes` in total.
     pub(super) fn make_stored(&mut self, keys: &[Key], bytes: usize) {
-        keys.iter().for_each(|key| self.pending_writes.remove(key));
+        for key in keys {
+            self.pending_writes.remove(key);
+            self.unsettle_reads_of(key);
+        }
         self.count_unflushed(keys.len(), bytes);
     }
 
@@ -51,6 +54,7 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
     ///
     /// A joining member's block stays missing, so that a replayed delete spares a file that the member has brought along.
     pub(super) fn make_repaired(&mut self, facts: &CopyFacts, effects: &mut Effects<Block, Waiter>) {
+        self.unsettle_reads_of(&facts.key);
         if facts.is_missing() && !self.ownership.is_joining() {
             self.clear_missing(facts, effects);
             self.unflushed.repairs += 1;
@@ -64,8 +68,9 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
         self.counts.listed = self.counts.listed.saturating_sub(1);
         self.clear_missing(&facts, effects);
         // Cancel the block's queued write, unless another CID has the same multihash: the write may be about to repair
-        // a file that the two CIDs share.
-        if self.is_pending(&facts.key) && !is_write_needed {
+        // a file that the two CIDs share. A running write isn't cancelled either. A power cut may tear its file, so a
+        // state that was taken before this delete must be saved with the block.
+        if self.is_pending(&facts.key) && !is_write_needed && !self.is_being_written(&facts.key) {
             self.pending_writes.remove(&facts.key);
         }
         // Leave the file alone if this member is joining and never stored the block itself: such a file may predate the

@@ -102,7 +102,8 @@ pub(crate) enum StoreWrite<Block> {
     /// Put pending blocks. They stay durable elsewhere until the next flush, so an existing file is deleted first if
     /// its bytes are wrong, or if it can't be read.
     PutPending(Vec<Block>),
-    /// Put a peer's copies. An existing file is deleted first only if it was read, and its bytes are wrong.
+    /// Put a peer's copies. No log entry protects them, so an intact file is left alone. An existing file is deleted
+    /// first only if it was read, and its bytes are wrong.
     PutFetched { keys: Vec<Key>, blocks: Vec<Block> },
     /// Delete files that [nothing needs](crate::tracker::removals).
     DeleteFiles(RemovalReason, Vec<Key>),

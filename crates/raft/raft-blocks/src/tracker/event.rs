@@ -66,7 +66,7 @@ pub(crate) enum Event<Block, Waiter> {
 
     /// The store has no intact copy of these blocks, or has failed to read them.
     NotRead(Vec<Key>, Option<StoreFault>),
-    ReadRequested(ReadPurpose),
+    ReadRequested(Key, ReadPurpose),
     ReadEnded {
         ticket: Ticket,
         key: Key,

@@ -49,6 +49,7 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
         if self.ownership.is_unrecognised() {
             self.begin_inquiry(effects);
         }
+        self.unsettle_all_reads();
         self.ownership.verdict = StoreOwnershipVerdict::Recognised;
         self.removals.request_scan();
     }

@@ -36,9 +36,24 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
     }
 
     /// Starts a read that may repair or deny a block.
-    pub(super) fn begin_read(&mut self, purpose: ReadPurpose) -> Action<Block, Waiter> {
-        let read = OpenRead { purpose, is_unsettled: !self.is_settled(), overlaps_removal: self.is_removing() };
+    pub(super) fn begin_read(&mut self, key: Key, purpose: ReadPurpose) -> Action<Block, Waiter> {
+        let read = OpenRead {
+            key,
+            purpose,
+            is_unsettled: !self.is_settled() || self.ownership.is_joining(),
+            overlaps_removal: self.is_removing(),
+        };
         Action::Read(self.reads.issue(read))
+    }
+
+    /// Notes that the file of `key` may have appeared, so that no running read of it denies the block.
+    pub(super) fn unsettle_reads_of(&mut self, key: &Key) {
+        let of_file = self.reads.values_mut().filter(|read| read.key.split().1 == key.split().1);
+        of_file.for_each(|read| read.is_unsettled = true);
+    }
+
+    pub(super) fn unsettle_all_reads(&mut self) {
+        self.reads.values_mut().for_each(|read| read.is_unsettled = true);
     }
 
     pub(super) fn end_read(

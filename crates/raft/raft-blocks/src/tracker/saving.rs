@@ -114,13 +114,17 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
             SaveResult::Saved => {
                 self.removals.saved.append(core::mem::take(&mut self.removals.saving));
                 self.removals.has_stale_rows &= save.overlaps_removal;
+                self.removals.was_save_refused = false;
                 if save.ends_start && self.startup == StartupPhase::Saving {
                     self.startup = StartupPhase::Ready;
                 }
             }
             // The files are deleted all the same, since that may be the only way to make space, and the log has their
             // deletes.
-            SaveResult::NoSpace => self.removals.saved.append(core::mem::take(&mut self.removals.saving)),
+            SaveResult::NoSpace => {
+                self.removals.was_save_refused |= !self.removals.saving.is_empty();
+                self.removals.saved.append(core::mem::take(&mut self.removals.saving));
+            }
             SaveResult::Failed => {}
         }
     }

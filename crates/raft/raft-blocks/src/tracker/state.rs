@@ -78,8 +78,10 @@ pub(super) enum OpenWrite<Block> {
 /// A running read of the store, and what has happened meanwhile that limits what it proves.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct OpenRead {
+    pub(super) key: Key,
     pub(super) purpose: ReadPurpose,
-    /// Whether the member was catching up or identifying its store at the start, or has been restoring a snapshot.
+    /// Whether finding no file proves nothing. That is so if the member was catching up, joining or identifying its
+    /// store at the start, or if the file, the list or the store's ownership has changed since.
     pub(super) is_unsettled: bool,
     /// Whether files were being deleted at any time during the read.
     pub(super) overlaps_removal: bool,

@@ -32,6 +32,10 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
         }
     }
 
+    pub(super) fn is_being_written(&self, key: &Key) -> bool {
+        self.writes.values().any(|write| matches!(write, OpenWrite::Pending { keys, .. } if keys.contains(key)))
+    }
+
     /// Whether pending blocks may be written to the store. A volume may yet be mounted over an unrecognised store,
     /// which would hide the blocks. So they wait, unless a peer stores them too or they have reached half of their
     /// limit.

@@ -1,6 +1,5 @@
 //! What an exploration starts from, and how often each thing may happen in it.
 
-use crate::tests::explore::known_bugs::KnownBug;
 use crate::tests::explore::store::BlockSet;
 
 #[derive(Clone, Copy)]
@@ -19,12 +18,8 @@ pub(super) struct Bounds {
     /// Whether the member starts with an unfinished adoption.
     pub(super) is_adopting: bool,
     pub(super) has_recognised_peer: bool,
-    /// Whether a put writes an intact file again, so that a power cut can tear a file that was flushed before.
-    pub(super) rewrites_files: bool,
     /// Whether the store's flush does nothing. Only the negative control sets this.
     pub(super) ignores_flushes: bool,
-    /// The known bug for which the rules make no exception.
-    pub(super) shown_bug: Option<KnownBug>,
     pub(super) budget: Budget,
 }
 
@@ -39,9 +34,7 @@ impl Bounds {
         is_joining: false,
         is_adopting: false,
         has_recognised_peer: false,
-        rewrites_files: true,
         ignores_flushes: false,
-        shown_bug: None,
         budget: Budget::NONE,
     };
 }

@@ -6,39 +6,43 @@ use std::path::Path;
 
 use crate::tests::explore::bounds::Bounds;
 use crate::tests::explore::configurations;
+use crate::tests::explore::configurations::Size::Small;
 use crate::tests::explore::invariants::Rule;
 
 /// A mutation, a configuration that finds it, and the rule that it breaks there.
 type Case = (&'static str, fn() -> Bounds, Rule);
 
 const FOUND: &[Case] = &[
-    ("FileDeletedBeforeSave", configurations::adoption_after_a_delete, Rule::NeededFileStays),
-    ("FileDeletedBeforeCatchUp", configurations::adoption_after_a_delete, Rule::NeededFileStays),
-    ("PostponedDeleteUndoesPut", configurations::full_snapshot, Rule::NeededFileStays),
+    ("FileDeletedBeforeSave", || configurations::adoption_after_a_delete(Small), Rule::NeededFileStays),
+    ("FileDeletedBeforeCatchUp", || configurations::adoption_after_a_delete(Small), Rule::NeededFileStays),
+    ("PostponedDeleteUndoesPut", || configurations::full_snapshot(Small), Rule::NeededFileStays),
     ("UnlistedFilesAreGarbage", configurations::untracked_file, Rule::UntrackedFileStays),
     ("SalvageErasesUntrackedFile", configurations::untracked_file, Rule::UntrackedFileStays),
     ("UntrackedDeletedDuringAdoption", configurations::unfinished_adoption, Rule::UntrackedFileStays),
-    ("JoinErasesBroughtFiles", configurations::joining, Rule::UntrackedFileStays),
-    ("HeldBlocksNotInTable", configurations::full_store, Rule::NoCopyIsGivenUp),
-    ("HeldAliasDropped", configurations::shared_file, Rule::NoCopyIsGivenUp),
-    ("SalvageIgnoresSharedCopy", configurations::install_with_a_shared_file, Rule::NoCopyIsGivenUp),
-    ("UnrecognisedStoreTakesHeldBlocks", configurations::puts_without_the_volume, Rule::NoCopyIsGivenUp),
-    ("StoreWithoutItsLabelRecognised", configurations::puts_without_the_volume, Rule::NoCopyIsGivenUp),
-    ("StoreUncheckedAtStart", configurations::damage_and_restarts, Rule::CompleteMemberHasAllBlocks),
-    ("RefillStartsUnsaved", configurations::damage_and_restarts, Rule::CompleteMemberHasAllBlocks),
-    ("EarlyFetchStored", configurations::damage_and_restarts, Rule::CompleteMemberHasAllBlocks),
-    ("RepairUnflushed", configurations::damage_and_restarts, Rule::CompleteMemberHasAllBlocks),
-    ("FetchedBlockCountedUnflushed", configurations::damage_and_restarts, Rule::CompleteMemberHasAllBlocks),
-    ("ReceivedListTrusted", configurations::install_in_a_table, Rule::CompleteMemberHasAllBlocks),
+    ("JoinErasesBroughtFiles", || configurations::joining(Small), Rule::UntrackedFileStays),
+    ("HeldBlocksNotInTable", || configurations::full_store(Small), Rule::NoCopyIsGivenUp),
+    ("HeldAliasDropped", || configurations::shared_file(Small), Rule::NoCopyIsGivenUp),
+    ("SalvageIgnoresSharedCopy", || configurations::install_with_a_shared_file(Small), Rule::NoCopyIsGivenUp),
+    ("UnrecognisedStoreTakesHeldBlocks", || configurations::puts_without_the_volume(Small), Rule::NoCopyIsGivenUp),
+    ("StoreWithoutItsLabelRecognised", || configurations::puts_without_the_volume(Small), Rule::NoCopyIsGivenUp),
+    ("StoreUncheckedAtStart", || configurations::damage_and_restarts(Small), Rule::CompleteMemberHasAllBlocks),
+    ("RefillStartsUnsaved", || configurations::damage_and_restarts(Small), Rule::CompleteMemberHasAllBlocks),
+    ("EarlyFetchStored", || configurations::damage_and_restarts(Small), Rule::CompleteMemberHasAllBlocks),
+    ("RepairUnflushed", || configurations::damage_and_restarts(Small), Rule::CompleteMemberHasAllBlocks),
+    ("FetchedBlockCountedUnflushed", || configurations::damage_and_restarts(Small), Rule::CompleteMemberHasAllBlocks),
+    ("ReceivedListTrusted", || configurations::install_in_a_table(Small), Rule::CompleteMemberHasAllBlocks),
     (
         "UnrecognisedCopiesUnverified",
-        configurations::puts_without_the_volume_beside_a_peer,
+        || configurations::puts_without_the_volume_beside_a_peer(Small),
         Rule::CompleteMemberHasAllBlocks,
     ),
-    ("UnrecognisedStoreDeniesBlocks", configurations::denials_without_the_volume, Rule::DenialIsTrue),
-    ("RepairUndoesDelete", configurations::damage_and_deletes, Rule::WorkGetsDone),
-    ("SalvageLeavesDeletedBlocks", configurations::install_in_a_table, Rule::WorkGetsDone),
-    ("ReturningVolumeMissesDeletes", configurations::deletes_without_the_volume, Rule::WorkGetsDone),
+    ("UnrecognisedStoreDeniesBlocks", || configurations::denials_without_the_volume(Small), Rule::DenialIsTrue),
+    ("OutdatedReadDenies", configurations::put_during_a_read, Rule::DenialIsTrue),
+    ("RunningWriteCancelled", configurations::install_after_a_delete, Rule::CompleteMemberHasAllBlocks),
+    ("RevivedBlockFetchedUnsaved", configurations::install_after_a_delete, Rule::CompleteMemberHasAllBlocks),
+    ("RepairUndoesDelete", || configurations::damage_and_deletes(Small), Rule::WorkGetsDone),
+    ("SalvageLeavesDeletedBlocks", || configurations::install_in_a_table(Small), Rule::WorkGetsDone),
+    ("ReturningVolumeMissesDeletes", || configurations::deletes_without_the_volume(Small), Rule::WorkGetsDone),
 ];
 
 /// The mutations that break no rule of the exploration, each with the reason.

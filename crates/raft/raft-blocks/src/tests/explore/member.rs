@@ -128,7 +128,6 @@ impl Model {
         let is_new = self.mounted != self.truth.home;
         self.note(is_new, Situation::MountPointClaimed);
         self.note(!is_new, Situation::ReturnedVolumeClaimed);
-        self.excuse_outdated_reads(BlockSet::BOTH);
         self.truth.home = self.mounted;
         self.abandon(1 - self.mounted);
     }
@@ -157,7 +156,6 @@ impl Model {
 
     fn begin_list(&mut self, list: BlockSet) {
         self.install = Some(Install { list, phase: InstallPhase::Listing });
-        self.excuse_revived_files(list);
         self.begin_inquiry(Event::RestoreBegan);
         self.restore_key(0, list, SnapshotOrigin::Foreign);
     }

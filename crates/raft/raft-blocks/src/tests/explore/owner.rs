@@ -115,7 +115,6 @@ impl Model {
 
     fn list(&mut self, block: Block, event: CopyEvent<Block>) {
         let facts = self.facts(block);
-        self.excuse_outdated_reads(BlockSet::of(block).without(self.rows.listed));
         self.rows.listed.set(block, true);
         self.handle(Event::Copy(facts, event));
     }

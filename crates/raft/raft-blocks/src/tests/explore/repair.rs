@@ -15,7 +15,9 @@ use crate::tracker::facts::BlockAbsenceVerdict;
 
 impl Model {
     fn begin_read(&mut self, block: Block, purpose: ReadPurpose, outcome: Outcome) -> Option<Read> {
-        let Some(Action::Read(ticket)) = self.handle(Event::ReadRequested(purpose)) else { return None };
+        let Some(Action::Read(ticket)) = self.handle(Event::ReadRequested(self.key(block), purpose)) else {
+            return None;
+        };
         let result = if self.is_pending(block) {
             ReadResult::Intact
         } else if outcome == Outcome::Failed {

@@ -53,8 +53,7 @@ impl Model {
                 self.note(self.rows.listed.has(block), Situation::ListedDuringRemoval);
                 self.file_mut(block).delete();
             } else {
-                self.excuse_unlogged_write(block, kind);
-                self.put_file(block, outcome);
+                self.put_file(block, kind, outcome);
             }
             // A power cut may tear the repair that a read error has started, as the crate documentation says.
             if kind == WriteKind::Fetched && self.running.repair.is_some_and(|repair| repair.unreadable.has(block)) {
@@ -71,8 +70,9 @@ impl Model {
         self.running.has_stopped = outcome == Outcome::Failed;
     }
 
-    fn put_file(&mut self, block: Block, outcome: Outcome) {
-        let rewrites_files = self.bounds().rewrites_files;
+    fn put_file(&mut self, block: Block, kind: WriteKind, outcome: Outcome) {
+        // A put may write an intact file again, but `put_fetched` leaves it alone.
+        let rewrites_files = kind == WriteKind::Pending;
         let file = self.file_mut(block);
         match (file.content, outcome) {
             (Content::Intact, Outcome::Done) if rewrites_files => file.write(Content::Intact),

@@ -17,6 +17,8 @@ pub(crate) struct PendingBlockRemovals {
     /// Whether the saved state still lists already removed files as due for removal. The next start would delete them
     /// again, even if someone has put them back in order to adopt them.
     pub(crate) has_stale_rows: bool,
+    /// Whether the last save found no space, so that the saved state may list blocks whose files are deleted.
+    pub(crate) was_save_refused: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -61,6 +63,7 @@ impl PendingBlockRemovals {
             saved: BoundedMultihashSet::default(),
             scan: Some(RemovalScan { after: None }),
             has_stale_rows: false,
+            was_save_refused: false,
         }
     }
 
