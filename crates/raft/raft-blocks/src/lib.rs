@@ -58,8 +58,7 @@
 //! **A member is complete** when all of these hold, as `BlockTracker::blocks_until_complete` decides:
 //!
 //! - It has joined, no snapshot is replacing its list, and the list's table hasn't failed.
-//! - Unless it started with an empty list, it has checked its store since, and has saved which blocks are missing. It saves them
-//!   again after a snapshot that arrives while deletes are unsaved.
+//! - Unless it started with an empty list, it has checked its store since, and has saved which blocks are missing.
 //! - No block is repaired, every missing block is lost, and no pending block waits for space.
 //!
 //! A complete member needn't have caught up, or have a recognised store.

@@ -144,6 +144,12 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
                 return block_of::<B>(key, bytes).map(Some);
             }
             if self.view().is_in(CopySet::Missing, key)? {
+                // A joining member's block stays missing even if the repair has found its copy intact.
+                if self.view().record().is_joining
+                    && let Ok(block) = self.read(key).await
+                {
+                    return Ok(Some(block));
+                }
                 return Err(self.explain(key, error));
             }
             result = self.read(key).await;

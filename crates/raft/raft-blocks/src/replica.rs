@@ -9,6 +9,7 @@
 use core::sync::atomic::{AtomicBool, AtomicUsize};
 use std::collections::BTreeMap;
 use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Arc, OnceLock};
 
 use blockraft_raft::{NodeId, StoreAttachment};
@@ -117,11 +118,17 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         paged(after, move |after| self.owner.keys(KeySource::Current(set), after))
     }
 
-    /// Performs a write or a flush of the store. For a durable store, a failure makes all later writes fail too. The
-    /// exception is an out-of-space error if `may_be_refused` is set.
+    /// Performs a write or a flush of the store. For a durable store, a failure or a panic makes all later writes fail
+    /// too. The exception is an out-of-space error if `may_be_refused` is set.
     pub(crate) fn write<T>(&self, call: impl Future<Output = io::Result<T>>, may_be_refused: bool) -> io::Result<T> {
         self.check_failure()?;
-        self.wait(call).inspect_err(|error| {
+        let result = catch_unwind(AssertUnwindSafe(|| self.wait(call))).unwrap_or_else(|panic| {
+            if self.is_durable {
+                self.failure.get_or_init(|| blockraft_raft::ErrorKind::Failed.saying("the block store has panicked"));
+            }
+            resume_unwind(panic)
+        });
+        result.inspect_err(|error| {
             if self.is_durable && !(may_be_refused && is_refusal(error)) {
                 self.failure.get_or_init(|| blockraft_raft::ErrorKind::of_causes(error).saying(error));
             }

@@ -62,6 +62,8 @@ pub(crate) struct BlockTracker<Block, Waiter> {
     has_saved_lists: bool,
     startup: StartupPhase,
     restore: RestorePhase,
+    /// Whether a restored snapshot may have listed a block again that the saved state still trusts.
+    has_unsaved_restore: bool,
     ownership: StoreOwnership,
     pending_writes: PendingWrites<Block>,
     unflushed: UnflushedWrites,
@@ -94,6 +96,7 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
             has_saved_lists: false,
             startup: StartupPhase::Replaying { needs_check: counts.listed > 0 },
             restore: RestorePhase::Finished,
+            has_unsaved_restore: false,
             ownership: StoreOwnership::default(),
             pending_writes: PendingWrites::new(),
             unflushed: UnflushedWrites::default(),

@@ -35,6 +35,15 @@ pub(super) fn a_fetched_block_is_missing_until_it_is_flushed() {
     assert_eq!(blocks.missing_blocks(), Some(0));
 }
 
+/// A second sync may succeed although the first has lost its writes.
+#[test]
+fn no_flush_follows_one_that_has_panicked() {
+    let (blocks, _) = with([1]);
+    let flush = || blocks.0.write::<()>(async { panic!("the sync has failed") }, false);
+    assert!(std::panic::catch_unwind(std::panic::AssertUnwindSafe(flush)).is_err());
+    assert!(blocks.0.flush().unwrap_err().to_string().contains("has panicked"));
+}
+
 #[test]
 pub(super) fn a_fetch_leaves_a_file_alone_that_has_become_intact() {
     let (blocks, store) = with_list();

@@ -48,7 +48,8 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
         // The snapshot may list a block again that was deleted since the saved state, which still trusts its file. If a
         // power cut tore a fetched copy, the next start would repeat the restore on that state, and not notice.
         if self.has_unsaved_deletes() || self.removals.was_save_refused {
-            self.postpone_fetches_until_saved();
+            self.has_unsaved_restore = true;
+            self.saves.values_mut().for_each(|save| save.follows_restore = false);
         }
         self.begin_inquiry(effects);
     }

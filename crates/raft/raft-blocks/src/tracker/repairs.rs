@@ -41,7 +41,7 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
         }
         if let Some((ticket, keys)) = self.queue.begin(self.queue.awaited()) {
             effects.push(Action::Repair(ticket, keys).into());
-        } else if self.queue.batches() < limit && self.is_joined_and_checked() {
+        } else if self.queue.batches() < limit && self.may_store_fetched() {
             self.begin_background_repair(Vec::new(), effects);
         }
     }

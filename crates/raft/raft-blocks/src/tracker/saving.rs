@@ -97,7 +97,10 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
     }
 
     pub(super) fn is_save_due(&self) -> bool {
-        self.startup == StartupPhase::Saving || self.has_unsaved_deletes() || self.removals.has_stale_rows
+        self.startup == StartupPhase::Saving
+            || self.has_unsaved_restore
+            || self.has_unsaved_deletes()
+            || self.removals.has_stale_rows
     }
 
     /// Starts a save of the member's state. It takes over the deletes of any earlier save that hasn't succeeded.
@@ -105,11 +108,18 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
         self.removals.saving.append(core::mem::take(&mut self.removals.unsaved));
         self.saves.values_mut().for_each(|earlier| earlier.is_superseded = true);
         let ends_start = self.startup == StartupPhase::Saving;
-        Action::Save(self.saves.issue(OpenSave { ends_start, overlaps_removal: false, is_superseded: false }))
+        Action::Save(self.saves.issue(OpenSave {
+            ends_start,
+            follows_restore: true,
+            overlaps_removal: false,
+            is_superseded: false,
+        }))
     }
 
     pub(super) fn end_save(&mut self, ticket: Ticket, result: SaveResult) {
         let Some(save) = self.saves.redeem(ticket).filter(|save| !save.is_superseded) else { return };
+        // Even without space for this save, the installed snapshot has replaced the earlier saved state.
+        self.has_unsaved_restore &= !save.follows_restore || result == SaveResult::Failed;
         match result {
             SaveResult::Saved => {
                 self.removals.saved.append(core::mem::take(&mut self.removals.saving));

@@ -28,16 +28,6 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
         self.queue.request_pass();
     }
 
-    /// Returns to a phase in which no fetched block is stored, until a new save has recorded the missing blocks.
-    pub(super) fn postpone_fetches_until_saved(&mut self) {
-        self.saves.values_mut().for_each(|save| save.ends_start = false);
-        match &mut self.startup {
-            StartupPhase::Replaying { needs_check } => *needs_check = true,
-            StartupPhase::Checking { .. } | StartupPhase::Saving => {}
-            StartupPhase::Ready => self.startup = StartupPhase::Saving,
-        }
-    }
-
     /// Returns to `phase`, from which all listed blocks are checked.
     pub(super) fn restart_check(&mut self, phase: StartupPhase) {
         self.startup = phase;

@@ -101,6 +101,8 @@ pub(super) struct OpenFlush {
 pub(super) struct OpenSave {
     /// Whether the save has the result of the startup check.
     pub(super) ends_start: bool,
+    /// Whether the save was requested after the last restore began. It then runs once that snapshot is installed.
+    pub(super) follows_restore: bool,
     /// Whether a removal of files has begun or ended meanwhile, so that the save may still have their keys.
     pub(super) overlaps_removal: bool,
     /// Whether a later save has taken over this one's deletes.

@@ -104,6 +104,12 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
         }
     }
 
+    /// A power cut may tear a fetched copy, and the next start notices that only if the saved state doesn't trust the
+    /// block's file. So fetched blocks wait until the startup check, and a snapshot that may undo a delete, are saved.
+    pub(super) const fn may_store_fetched(&self) -> bool {
+        self.is_joined_and_checked() && !self.has_unsaved_restore
+    }
+
     pub(super) fn write_fetched(
         &mut self,
         mut fetched: Vec<(CopyFacts, SizedBlock<Block>)>,
@@ -112,9 +118,7 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
         // Store only the blocks that are still missing, so that a block deleted during the fetch isn't written back.
         fetched.retain(|(facts, _)| facts.is_missing());
         let keys = Vec::from_iter(fetched.iter().map(|(facts, _)| facts.key.clone()));
-        // Store nothing until the startup check has been saved: a power cut may tear a fetched copy, and the next start
-        // notices that only if the saved state records the block as missing.
-        if !self.is_joined_and_checked() {
+        if !self.may_store_fetched() {
             for (facts, fetched) in fetched {
                 self.queue.add(&facts.key);
                 effects.push(Effect::ServeReads(self.queue.take_waiters(&facts.key), fetched.block));
