@@ -4,7 +4,7 @@
 use crate::ownership_record::OwnershipRecord;
 use crate::tests::explore::invariants::Situation;
 use crate::tests::explore::model::{Command, Install, InstallPhase, Model, Rows, Running};
-use crate::tests::explore::owner::{blocks_of, sized};
+use crate::tests::explore::owner::{blocks_of, sized_block};
 use crate::tests::explore::store::{Block, BlockSet, Content};
 use crate::tracker::BlockTracker;
 use crate::tracker::effect::Action;
@@ -75,7 +75,7 @@ impl Model {
                 Rows { listed: saved.listed, missing: saved.missing, deleted: saved.deleted, ..Rows::default() };
             self.tracker = BlockTracker::new(Durability::Durable, self.rows.counts());
             for block in saved.pending {
-                self.handle(Event::Copy(self.facts(block), CopyEvent::Loaded(Some(sized(block)))));
+                self.handle(Event::Copy(self.facts(block), CopyEvent::Loaded(Some(sized_block(block)))));
             }
             self.attach();
         } else {

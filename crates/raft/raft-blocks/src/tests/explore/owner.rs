@@ -106,7 +106,7 @@ impl Model {
 
     pub(super) fn apply(&mut self, command: Command) {
         match command {
-            Command::Put(block) => self.list(block, CopyEvent::Put(sized(block))),
+            Command::Put(block) => self.list(block, CopyEvent::Put(sized_block(block))),
             Command::Adopt(block) if !self.rows.listed.has(block) => self.list(block, CopyEvent::Adopted),
             Command::Delete(block) if self.rows.listed.has(block) => self.unlist(block, UnlistingCause::Delete),
             Command::Adopt(_) | Command::Delete(_) => {}
@@ -136,10 +136,13 @@ impl Model {
 
     pub(super) fn restore_block(&mut self, block: Block) {
         let event = if self.rows.listed.has(block) {
-            Event::Copy(self.facts(block), CopyEvent::PutRestored(sized(block)))
+            Event::Copy(self.facts(block), CopyEvent::PutRestored(sized_block(block)))
         } else {
             let alias = self.rows.listed.and(self.aliases(block)).next();
-            Event::UnlistedPutRestored { key: self.key(block), alias: alias.map(|it| (self.facts(it), sized(it))) }
+            Event::UnlistedPutRestored {
+                key: self.key(block),
+                alias: alias.map(|it| (self.facts(it), sized_block(it))),
+            }
         };
         self.handle(event);
     }
@@ -164,6 +167,6 @@ pub(super) fn blocks_of(keys: &[Key]) -> BlockSet {
     BlockSet::matching(|block| keys.iter().any(|key| block_of(key) == block))
 }
 
-pub(super) const fn sized(block: Block) -> SizedBlock<Block> {
+pub(super) const fn sized_block(block: Block) -> SizedBlock<Block> {
     SizedBlock { block, bytes: 1 }
 }

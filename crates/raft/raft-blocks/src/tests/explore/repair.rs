@@ -5,7 +5,7 @@ use std::io::ErrorKind;
 
 use crate::tests::explore::invariants::{Rule, Situation};
 use crate::tests::explore::model::{Model, Read, Repair, Response};
-use crate::tests::explore::owner::{blocks_of, sized};
+use crate::tests::explore::owner::{blocks_of, sized_block};
 use crate::tests::explore::steps::Outcome;
 use crate::tests::explore::store::{Block, BlockSet, Content};
 use crate::tests::explore::work::fault;
@@ -116,7 +116,9 @@ impl Model {
         let wanted = repair.wanted;
         if response == Response::Blocks {
             self.note(!wanted.without(self.rows.listed).is_empty(), Situation::DeletedDuringFetch);
-            self.begin_write(WriteRequest::Fetched(wanted.map(|block| (self.key(block), sized(block))).collect()));
+            self.begin_write(WriteRequest::Fetched(
+                wanted.map(|block| (self.key(block), sized_block(block))).collect(),
+            ));
         }
     }
 
