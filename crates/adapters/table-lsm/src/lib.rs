@@ -1,0 +1,1 @@
+//! A durable ordered table in pure Rust, for random keys.

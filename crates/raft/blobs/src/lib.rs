@@ -1,0 +1,1 @@
+//! Named blobs of any size on a replicated block store.
