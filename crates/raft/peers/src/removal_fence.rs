@@ -32,7 +32,7 @@ use blockraft_driver::ActiveMembership;
 use blockraft_transport::Transport;
 use blockraft_types::{Membership, NodeId};
 use parking_lot::Mutex;
-use tokio::sync::watch;
+use tokio::sync::{SetOnce, watch};
 use tokio::time::{Instant, sleep};
 use tracing::warn;
 
@@ -45,7 +45,7 @@ pub struct RemovalFence {
     /// Weak to avoid a reference cycle: the transport's identity policy owns a reference to this fence.
     transport: Weak<dyn Transport>,
     state: Mutex<RemovalFenceState>,
-    superseded_by: watch::Sender<Option<NodeId>>,
+    superseded_by: Arc<SetOnce<NodeId>>,
     /// The function that writes the fence file; `None` once the file has been written.
     unwritten: Mutex<Option<PendingFileWrite>>,
     undone_writer: Mutex<Option<UndoneRemovalWriter>>,
@@ -91,7 +91,7 @@ impl RemovalFence {
                 refusals: BTreeMap::new(),
                 undone: BTreeSet::new(),
             }),
-            superseded_by: watch::Sender::new(None),
+            superseded_by: Arc::default(),
             unwritten: Mutex::default(),
             undone_writer: Mutex::default(),
         }
@@ -145,7 +145,13 @@ impl RemovalFence {
     /// The first voter that has reported this node as removed.
     #[must_use]
     pub fn superseded_by(&self) -> Option<NodeId> {
-        *self.superseded_by.borrow()
+        self.superseded_by.get().copied()
+    }
+
+    /// The cell behind [`superseded_by`](Self::superseded_by). Unlike the fence, it keeps no file open.
+    #[must_use]
+    pub fn superseded_by_cell(&self) -> Arc<SetOnce<NodeId>> {
+        Arc::clone(&self.superseded_by)
     }
 
     /// Whether the node is fenced.
@@ -157,9 +163,11 @@ impl RemovalFence {
     /// Waits until the node is fenced if `is_up` is true, or unfenced if it is false. A running node never leaves the
     /// fenced state.
     pub async fn until(&self, is_up: bool) {
-        let mut changes = self.superseded_by.subscribe();
-        // The channel can't close, because `self` owns its sender.
-        let _never_closed = changes.wait_for(|by| by.is_some() == is_up).await.is_ok();
+        if is_up {
+            self.superseded_by.wait().await;
+        } else if self.is_up() {
+            core::future::pending::<()>().await;
+        }
     }
 
     /// Keeps the fence's copy of the membership up to date, and retries a failed write of the fence file, until the
@@ -239,11 +247,7 @@ impl RemovalFence {
 
     /// Fences this node because voter `by` reported its removal. Returns true if it wasn't fenced before.
     fn raise(&self, by: NodeId) -> bool {
-        self.superseded_by.send_if_modified(|known| {
-            let was_down = known.is_none();
-            *known = known.or(Some(by));
-            was_down
-        })
+        self.superseded_by.set(by).is_ok()
     }
 
     /// Writes the fence file, if this node is fenced and the file hasn't been written yet.

@@ -16,6 +16,7 @@ use tracing::warn;
 use crate::backend::BlockStoreBackend;
 use crate::key::{Key, Raw};
 use crate::owner::{SealMoment, sized};
+use crate::read_ahead::{ReadAhead, TimedLookup};
 use crate::replica::BlockStoreReplica;
 use crate::tracker::effect::Action;
 use crate::tracker::event::{Event, ReadPurpose, ReadResult, WriteRequest};
@@ -65,9 +66,12 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         let mut denied = Vec::new();
         let mut unconfirmed = Vec::new();
         let mut bytes = 0;
-        for key in postcard::from_bytes::<Vec<Key>>(request).unwrap_or_default().iter().take(REPAIR_KEYS_MAX) {
+        let mut keys = postcard::from_bytes::<Vec<Key>>(request).unwrap_or_default();
+        keys.truncate(REPAIR_KEYS_MAX);
+        let mut reads = ReadAhead::new(self, &keys, RESPONSE_BYTES);
+        for key in &keys {
             let mut block = None;
-            match self.serve(key).unwrap_or(LocalBlockRead::Nothing(BlockAbsenceVerdict::Unknown)) {
+            match self.serve(key, reads.next()).unwrap_or(LocalBlockRead::Nothing(BlockAbsenceVerdict::Unknown)) {
                 LocalBlockRead::Block(found) => block = Some(B::bytes(&found).clone()),
                 LocalBlockRead::Nothing(BlockAbsenceVerdict::Confirmed) => denied.push(blocks.len()),
                 LocalBlockRead::Nothing(BlockAbsenceVerdict::Unconfirmed) => unconfirmed.push(blocks.len()),
@@ -99,8 +103,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     }
 
     /// As [`find`](Self::find), for a peer. Only a denial needs a ticket, so the block is first read without one.
-    fn serve(&self, key: &Key) -> io::Result<LocalBlockRead<B::Block>> {
-        match self.wait_for_read(self.lookup(key)).ok_or_else(|| self.note_hanging_read(key))? {
+    fn serve(&self, key: &Key, first_read: TimedLookup<B>) -> io::Result<LocalBlockRead<B::Block>> {
+        match first_read.ok_or_else(|| self.note_hanging_read(key))? {
             Ok(Some(block)) => Ok(LocalBlockRead::Block(block)),
             Ok(None) | Err(_) => self.find(key, ReadPurpose::Serve),
         }

@@ -148,6 +148,7 @@ mod log_entries;
 mod owner;
 mod ownership_record;
 mod parking;
+mod read_ahead;
 mod reads;
 mod recent_deletes;
 mod repair;

@@ -28,6 +28,7 @@ use crate::key::Key;
 use crate::list::{ListRules, ViewContent};
 use crate::owner::scans::{KeySource, PairSource};
 use crate::owner::{FrozenView, ListChange};
+use crate::read_ahead::ReadAhead;
 use crate::replica::{BlockStoreReplica, paged};
 use crate::rows::KeySet;
 use crate::rows::records::scan;
@@ -191,8 +192,12 @@ impl<B: BlockStoreBackend> FrozenBlockList<B> {
         let mut written = 0;
         while let Some(keys) = pages.next().transpose()? {
             let mut unread = keys.iter();
+            let mut reads = ReadAhead::new(replica, &keys, usize::MAX);
             while let Some(key) = unread.next() {
-                let command = match (replica.read_for_snapshot(key, unread.as_slice()), lost) {
+                // A failed read is repeated, since the repair of an earlier block may have repaired this one too.
+                let early = reads.next().and_then(Result::ok).flatten();
+                let read = early.map_or_else(|| replica.read_for_snapshot(key, unread.as_slice()), Ok);
+                let command = match (read, lost) {
                     (Ok(block), _) => B::put_command(block),
                     (Err(_), Some(lost)) if replica.view().is_in(CopySet::Lost, key)? => {
                         lost.fetch_add(1, Ordering::Relaxed);

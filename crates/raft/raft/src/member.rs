@@ -241,6 +241,7 @@ impl<A: App> MemberContext<A> {
         // that shutdown waits for snapshots, which may be waiting for a repair.
         let repair =
             state.store.as_ref().map_or_else(|| Box::pin(pending()) as _, |store| store.run(Arc::clone(&peers)));
+        self.shared.superseded_by.get_or_init(|| running.requests.removal_fence().superseded_by_cell());
         self.shared.phase.send_replace(MemberPhase::Running(Arc::clone(&running)));
         let reason = tokio::select! {
             biased;

@@ -78,8 +78,11 @@ impl<A: App> RaftNode<A> {
         extra_wait: Duration,
     ) -> impl Future<Output = Result<Vec<A::Reply>, Error>> + Send {
         let mut commands = commands.into_iter();
-        let call = commands.next().map(|first| encode_call(self.shared().external.as_ref(), &first, commands));
-        self.write_all(call.map(|call| call.map(|(call, needs)| (EncodedCallCommands { extra_wait, ..call }, needs))))
+        let mut call = commands.next().map(|first| encode_call(self.shared().external.as_ref(), &first, commands));
+        if let Some(Ok((call, _))) = &mut call {
+            call.extra_wait = extra_wait;
+        }
+        self.write_all(call)
     }
 
     /// Reads a state with all commands that any member acknowledged before this call: the read is linearizable.
@@ -306,7 +309,7 @@ impl<A: App> RaftNode<A> {
 
     async fn timed_write(
         &self,
-        call: Result<(EncodedCallCommands, CommandRequirements), Error>,
+        call: Result<(Box<EncodedCallCommands>, CommandRequirements), Error>,
     ) -> Result<CallReplies<A::Reply>, Error> {
         let timer = self.shared().observer.request(RequestKind::Write);
         timer.end(match call {
@@ -317,7 +320,7 @@ impl<A: App> RaftNode<A> {
 
     async fn write(
         &self,
-        (call, CommandRequirements { version, adds_blocks }): (EncodedCallCommands, CommandRequirements),
+        (call, CommandRequirements { version, adds_blocks }): (Box<EncodedCallCommands>, CommandRequirements),
     ) -> Result<CallReplies<A::Reply>, Error> {
         let shared = self.shared();
         let unless_fenced = |kind| shared.superseded_by().map_or(Ok(()), |by| Err(superseded(kind, by)));
@@ -357,7 +360,7 @@ impl<A: App> RaftNode<A> {
 
     async fn write_all(
         &self,
-        call: Option<Result<(EncodedCallCommands, CommandRequirements), Error>>,
+        call: Option<Result<(Box<EncodedCallCommands>, CommandRequirements), Error>>,
     ) -> Result<Vec<A::Reply>, Error> {
         let Some(call) = call else { return Ok(Vec::new()) };
         let (mut replies, last) = self.timed_write(call).await?;
@@ -417,8 +420,9 @@ fn encode_call<A: App>(
     external: Option<&ExternalData<A, A::Command>>,
     first: &A::Command,
     later: impl Iterator<Item = A::Command>,
-) -> Result<(EncodedCallCommands, CommandRequirements), Error> {
-    let mut call = EncodedCallCommands::new();
+) -> Result<(Box<EncodedCallCommands>, CommandRequirements), Error> {
+    // The call is moved through several futures and queues, which costs more than an allocation.
+    let mut call = Box::new(EncodedCallCommands::new());
     call.kind = append_command::<A>(&mut call, external, first)?;
     let mut needs = CommandRequirements::default().and(external, first);
     for command in later {
@@ -427,7 +431,8 @@ fn encode_call<A: App>(
         call.later_kinds.push(kind);
         needs = needs.and(external, &command);
     }
-    Ok((EncodedCallCommands { adds_blocks: needs.adds_blocks, ..call }, needs))
+    call.adds_blocks = needs.adds_blocks;
+    Ok((call, needs))
 }
 
 /// Appends the encoded `command` to `call`, and returns its kind. A command that is too large is refused before it is

@@ -1,12 +1,12 @@
 //! The state that a member's handles share with its task.
 
 use core::time::Duration;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use blockraft_driver::RaftStats;
 use blockraft_transport::Peer;
 use blockraft_types::{LogIndex, NodeId, Role};
-use tokio::sync::{Notify, watch};
+use tokio::sync::{Notify, SetOnce, watch};
 
 use crate::app::App;
 use crate::error::{Error, ErrorKind, superseded};
@@ -19,6 +19,8 @@ use crate::writes::WriteQueue;
 
 pub(crate) struct SharedMemberState<A: App> {
     pub(crate) phase: watch::Sender<MemberPhase<A>>,
+    /// The member whose forced recovery has fenced this one. Every write reads it twice, so it needs no lock.
+    pub(crate) superseded_by: OnceLock<Arc<SetOnce<NodeId>>>,
     pub(crate) writes: Arc<WriteQueue<A::Reply>>,
     pub(crate) leadership: watch::Sender<Leadership>,
     pub(crate) observer: Arc<ObserverSlot>,
@@ -46,6 +48,7 @@ impl<A: App> SharedMemberState<A> {
         let observer = Arc::default();
         Self {
             phase,
+            superseded_by: OnceLock::new(),
             writes,
             leadership: watch::Sender::default(),
             observer,
@@ -61,8 +64,8 @@ impl<A: App> SharedMemberState<A> {
     }
 
     pub(crate) fn superseded_by(&self) -> Option<NodeId> {
-        let MemberPhase::Running(running) = &*self.phase.borrow() else { return None };
-        running.requests.removal_fence().superseded_by()
+        let by = *self.superseded_by.get()?.get()?;
+        matches!(*self.phase.borrow(), MemberPhase::Running(_)).then_some(by)
     }
 
     /// Rewrites a timeout error to state its real cause, if that is a fence, a stuck state machine or a full log rather

@@ -76,7 +76,7 @@ struct OpenBatch<R> {
 }
 
 struct QueuedCommand<R> {
-    call: EncodedCallCommands,
+    call: Box<EncodedCallCommands>,
     deadline: Instant,
     /// The number of commands that were ahead of this call in the queue when it arrived.
     behind: usize,
@@ -118,7 +118,11 @@ impl<R> WriteQueue<R> {
     }
 
     /// Queues a command once the queue has capacity, and waits for its reply.
-    pub(crate) async fn write(&self, call: EncodedCallCommands, deadline: Instant) -> Result<CallReplies<R>, Error> {
+    pub(crate) async fn write(
+        &self,
+        call: Box<EncodedCallCommands>,
+        deadline: Instant,
+    ) -> Result<CallReplies<R>, Error> {
         let (caller, reply) = oneshot::channel();
         let mut command = QueuedCommand { call, deadline, behind: 0, caller: Some(caller) };
         while let Some(back) = self.push(command)? {

@@ -87,7 +87,7 @@ pub(super) async fn a_batch_keeps_its_slot_until_its_outcome_is_known() {
     let request_timeout = Duration::from_secs(10);
     let writes = WriteQueue::<()>::new(own, request_timeout);
     let deadline = Instant::now() + request_timeout;
-    let mut call = Box::pin(writes.write(EncodedCallCommands::new(), deadline));
+    let mut call = Box::pin(writes.write(Box::new(EncodedCallCommands::new()), deadline));
     assert!(timeout(COST, &mut call).await.is_err());
     let mut batch = writes.begin(Instant::now(), None).unwrap();
 
