@@ -70,8 +70,8 @@ pub trait Table: Send + Sync + fmt::Debug + 'static {
         None
     }
 
-    /// Recomputes [`TableDiskSpace::reusable_bytes`], unless that was done recently. The call may read the whole table,
-    /// and may delay writes.
+    /// Recomputes [`TableDiskSpace::reusable_bytes`], or returns the space of removed data to the volume, unless that was
+    /// done recently. The call may read or rewrite the whole table, and may delay writes.
     fn count_reusable_space(&self) {}
 
     /// Makes all batches written before the call durable.
@@ -154,7 +154,7 @@ pub enum Change {
         /// The key.
         key: Vec<u8>,
     },
-    /// Removes all keys of a range, at a cost independent of their number.
+    /// Removes all keys of a range. Depending on the table, this may take time in proportion to their number.
     RemoveRange {
         /// The first key of the range.
         first: Vec<u8>,
