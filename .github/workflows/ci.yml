@@ -70,8 +70,8 @@ jobs:
       - name: Test the crates of the Raft library that need no RocksDB
         run: >-
           cargo test --locked --no-fail-fast
-          -p blockraft -p blockraft-blocks -p blockraft-core -p blockraft-driver -p blockraft-flatfs -p blockraft-groups
-          -p blockraft-input -p blockraft-log -p blockraft-log-file
+          -p blockraft -p blockraft-blobs -p blockraft-blocks -p blockraft-blocks-segment -p blockraft-core -p blockraft-driver
+          -p blockraft-flatfs -p blockraft-groups -p blockraft-input -p blockraft-log -p blockraft-log-file
           -p blockraft-log-redb -p blockraft-page-cache -p blockraft-peers -p blockraft-platform -p blockraft-raft
-          -p blockraft-raft-blocks -p blockraft-raft-metrics -p blockraft-table -p blockraft-table-redb
+          -p blockraft-raft-blocks -p blockraft-raft-metrics -p blockraft-table -p blockraft-table-lsm -p blockraft-table-redb
           -p blockraft-testkit -p blockraft-transport -p blockraft-transport-quic -p blockraft-types

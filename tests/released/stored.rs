@@ -10,6 +10,7 @@ mod groups;
 mod job_queue;
 mod process;
 mod raft_blocks;
+mod segments;
 mod type_records;
 
 use blockraft_blocks::{Block, HashCode};

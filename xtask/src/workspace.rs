@@ -193,8 +193,13 @@ fn walk(root: &Path) -> Result<Vec<PathBuf>> {
 }
 
 /// The interfaces and adapters that only the IPFS node uses.
-const NODE_STORAGE: [&str; 4] =
-    ["blockraft-catalog-rocksdb", "blockraft-objects", "blockraft-objects-age", "blockraft-objects-s3"];
+const NODE_STORAGE: [&str; 5] = [
+    "blockraft-catalog-rocksdb",
+    "blockraft-objects",
+    "blockraft-objects-age",
+    "blockraft-objects-s3",
+    "blockraft-table-rocksdb",
+];
 
 #[cfg(test)]
 mod tests;

@@ -71,7 +71,7 @@ use std::net::SocketAddr;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
-use blockraft_blocks_segment::{Options as SegmentOptions, SegmentStore};
+use blockraft_blocks_segment::{OpenFileLimits as StoreFiles, Options as SegmentOptions};
 use blockraft_catalog_rocksdb::{RocksTable, RocksTableOptions};
 use blockraft_log_rocksdb::RocksLog;
 use blockraft_transport_quic::pki::files::{self, ReadSecretError, read_secret, write_secret};
@@ -83,6 +83,7 @@ use thiserror::Error;
 
 use crate::durable_file;
 use crate::file_access::{check_owner, is_absent, with_owner};
+use crate::parts::segments::{MissingSegments, open_segments};
 
 /// An opened data directory, locked until the value is dropped.
 #[derive(Debug)]
@@ -261,7 +262,7 @@ impl DataDir {
         RocksTable::create(&catalog, &RocksTableOptions::default())
             .map_err(|source| DataDirError::Format { path: catalog, source: Box::new(source) })?;
         let blocks = path.join("blocks");
-        SegmentStore::open(&blocks, SegmentOptions::default())
+        open_segments(&blocks, SegmentOptions::default(), StoreFiles::default(), MissingSegments::Create)
             .map_err(|source| DataDirError::Format { path: blocks, source: Box::new(source) })?;
         let text = toml::to_string(identity)
             .map_err(|source| DataDirError::Format { path: path.join("node.toml"), source: Box::new(source) })?;

@@ -4,4 +4,5 @@
 pub(crate) mod custom;
 pub(crate) mod file_watch;
 pub(crate) mod record;
+pub(crate) mod segments;
 pub(crate) mod stores;

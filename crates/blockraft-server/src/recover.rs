@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, anyhow, bail};
 use blockraft_blocks::BlockStore;
-use blockraft_blocks_segment::{Options as SegmentOptions, SegmentStore};
+use blockraft_blocks_segment::{OpenFileLimits as StoreFiles, Options as SegmentOptions};
 use blockraft_catalog::Catalog;
 use blockraft_catalog::tiering::BucketTier;
 use blockraft_catalog_rocksdb::{RocksTable, RocksTableOptions};
@@ -30,6 +30,7 @@ use crate::bucket::opener::DefaultBucketOpener;
 use crate::data_dir::{DataDir, ROLLBACK_VERDICT};
 use crate::file_access::is_present;
 use crate::history::former_members;
+use crate::parts::segments::{MissingSegments, open_segments};
 use crate::rebuild::previous_stores;
 use crate::stored_fence::{self, StoredRemovalFence};
 use crate::{durable_file, expiry_pause, location, rehearsal, rollback_verdict};
@@ -225,8 +226,9 @@ pub async fn recover(path: &Path, lost: &BTreeSet<NodeId>) -> Result<RecoveryOut
     let found =
         log.load(GROUP)?.ok_or_else(|| anyhow!("the node has no Raft log, because it has never been started"))?;
     let before = stopped.survey(&found)?;
-    let blocks = SegmentStore::open_existing(directory.blocks(), SegmentOptions::default())
-        .context("opening the block store")?;
+    let blocks =
+        open_segments(&directory.blocks(), SegmentOptions::default(), StoreFiles::default(), MissingSegments::Refuse)
+            .context("opening the block store")?;
     let plan = stopped.recover(log, &blocks, lost).await?;
     former_members::record(&directory, before.membership()).context("recording the removed members' addresses")?;
     expiry_pause::after_recovery(&stopped, log).context("pausing pin expiry")?;

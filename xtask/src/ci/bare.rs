@@ -142,8 +142,18 @@ const BUDGETS: [Budget<'static>; 9] = [
     Budget { name: "blockraft-testkit", packages_max: usize::MAX, banned: &["librocksdb-sys", "cid"] },
 ];
 
-const TESTED_WITHOUT_CPP: [&str; 6] =
-    ["blockraft-types", "blockraft-core", "blockraft-log", "blockraft-transport", "blockraft-driver", "blockraft-raft"];
+const TESTED_WITHOUT_CPP: &[&str] = &[
+    "blockraft",
+    "blockraft-types",
+    "blockraft-core",
+    "blockraft-log",
+    "blockraft-transport",
+    "blockraft-driver",
+    "blockraft-raft",
+    "blockraft-blobs",
+    "blockraft-blocks-segment",
+    "blockraft-table-lsm",
+];
 
 /// Packages that need a C++ compiler or libclang.
 const NEED_CPP: [&str; 3] = ["librocksdb-sys", "bindgen", "clang-sys"];

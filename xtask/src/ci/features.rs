@@ -32,7 +32,7 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
 
 /// The workspace builds `blockraft` only with all features but `aws-lc-rs`, which would hide a missing `cfg`.
 pub(crate) fn check_facade(workspace: &Workspace) -> Result<()> {
-    for features in ["", "blocks", "ring", "rocksdb"] {
+    for features in ["", "blocks", "object_store", "ring", "rocksdb"] {
         let mut cargo = workspace.cargo();
         cargo.args(["clippy", "--locked", "--package=blockraft", "--no-default-features", "--features", features]);
         process::run_quoted(cargo.args(["--", "-D", "warnings"]), Duration::from_secs(60 * 60))?;

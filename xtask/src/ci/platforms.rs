@@ -64,8 +64,10 @@ const TARGETS: [&str; 2] = ["x86_64-pc-windows-msvc", "aarch64-apple-darwin"];
 const CONDA_RUST: &str = "1.96.0";
 
 /// The crates of the library below `blockraft` that need no RocksDB.
-const CRATES: [&str; 21] = [
+const CRATES: [&str; 24] = [
+    "blobs",
     "blocks",
+    "blocks-segment",
     "core",
     "driver",
     "flatfs",
@@ -81,6 +83,7 @@ const CRATES: [&str; 21] = [
     "raft-blocks",
     "raft-metrics",
     "table",
+    "table-lsm",
     "table-redb",
     "testkit",
     "transport",

@@ -18,8 +18,12 @@ pub(crate) fn check_features(workspace: &Workspace) -> Result<()> {
     let mut library = Vec::from_iter(workspace.library()?.iter().map(|member| format!("--package={}", member.name)));
     library.extend(["--edges=normal,build", "--no-default-features", "--features"].map(String::from));
     library.push("blockraft-transport-quic/aws-lc-rs".to_owned());
-    let facade =
-        ["--package=blockraft", "--edges=normal,build", "--no-default-features", "--features=aws-lc-rs,rocksdb"];
+    let facade = [
+        "--package=blockraft",
+        "--edges=normal,build",
+        "--no-default-features",
+        "--features=aws-lc-rs,object_store,rocksdb",
+    ];
     for (build, arguments, expected) in [
         ("`blockraft` with the feature `aws-lc-rs`", Vec::from(facade.map(String::from)), "aws_lc_rs"),
         ("the library with the feature `aws-lc-rs`", library, "aws_lc_rs"),

@@ -65,7 +65,8 @@ fn of_member(tree: &Tree, member: &Member) -> Vec<Finding> {
         );
     }
     let features: &[&str] = match member.name.as_str() {
-        "blockraft" => &["aws-lc-rs", "blocks", "default", "ring", "rocksdb"],
+        "blockraft" => &["aws-lc-rs", "blocks", "default", "object_store", "ring", "rocksdb"],
+        "blockraft-blobs" => &["object_store"],
         "blockraft-transport-quic" => &["aws-lc-rs", "default", "ring"],
         _ => &[],
     };

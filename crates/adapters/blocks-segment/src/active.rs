@@ -1,5 +1,6 @@
 //! The active segment, to which records are appended.
 
+use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -27,6 +28,8 @@ pub(crate) struct ActiveSegment {
     /// The end offset of the bytes that are synced, or whose writeback has started.
     written_back: u64,
     allocated: u64,
+    /// False once the system has said that it can't preallocate, so that later records skip the attempt.
+    can_preallocate: bool,
     footer: FooterBuilder,
 }
 
@@ -71,6 +74,7 @@ impl ActiveSegment {
             synced,
             written_back,
             allocated,
+            can_preallocate: true,
             footer: FooterBuilder::of(entries),
         }
     }
@@ -103,6 +107,10 @@ impl ActiveSegment {
     /// Whether some appended records are not synced.
     pub(crate) fn is_dirty(&self) -> bool {
         self.synced < self.tail
+    }
+
+    pub(crate) fn can_preallocate(&self) -> bool {
+        self.can_preallocate
     }
 
     /// The number of bytes preallocated in the file that records haven't used yet.
@@ -138,7 +146,7 @@ impl ActiveSegment {
             }
             // Ignore errors other than a full disk: some file systems can't preallocate. If such a disk is full, the
             // write itself fails.
-            Err(_) => {}
+            Err(error) => self.can_preallocate = error.kind() != io::ErrorKind::Unsupported,
         }
         Ok(SpaceCheck::Expected)
     }

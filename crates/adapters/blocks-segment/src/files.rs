@@ -172,6 +172,6 @@ pub(crate) fn unless_missing<T>(result: io::Result<T>) -> io::Result<Option<T>> 
     }
 }
 
-/// The number of file descriptors needed for an index flush: as many files as RocksDB may open at once to write an SST
-/// file, plus a margin.
+/// The number of file descriptors needed for an index flush: as many files as the index's engine may open at once to
+/// write a table file, plus a margin.
 const SPARE_FILES: usize = 8;

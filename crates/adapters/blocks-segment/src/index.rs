@@ -11,11 +11,10 @@ use std::sync::Arc;
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::limits::BLOCK_BYTES_MAX;
+use blockraft_platform::DatabaseHealth;
 use blockraft_table::key_list::KeyList;
-use blockraft_table::table::Pair;
+use blockraft_table::table::{Cause, Pair, ReadError};
 use blockraft_table::{Change, KeyRange, Table, WriteBatch};
-use blockraft_table_rocksdb::DatabaseHealth;
-use smallvec::SmallVec;
 
 use crate::table::error::io_error;
 use crate::table::next_key;
@@ -87,7 +86,7 @@ impl DeadRecordTracking {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DeadRecords {
     /// The segments that contain dead records of the block. If this is empty, the index stores no entry.
-    pub(crate) segments: SmallVec<u64, 2>,
+    pub(crate) segments: Vec<u64>,
     /// The segment that contains the block's latest tombstone. `None` if `segments` is empty.
     pub(crate) tombstone: Option<u64>,
 }
@@ -104,13 +103,14 @@ impl BlockIndex {
         Self { table, health: None }
     }
 
-    /// Creates an index that marks `health` as damaged when it can't decode an entry.
+    /// Creates an index that reports the table's errors to `health`, and marks it as damaged when it can't decode an
+    /// entry.
     pub(crate) fn watched(table: Arc<dyn Table>, health: Arc<DatabaseHealth>) -> Self {
         Self { table, health: Some(health) }
     }
 
     pub(crate) fn get(&self, multihash: &Multihash) -> io::Result<Option<BlockLocation>> {
-        let value = self.table.get(&row_key(multihash)).map_err(|error| io_error(error.source))?;
+        let value = self.value_of(&row_key(multihash))?;
         value.map(|value| decode_location(&value).ok_or_else(|| self.damaged("row"))).transpose()
     }
 
@@ -118,13 +118,13 @@ impl BlockIndex {
     pub(crate) fn get_many(&self, multihashes: &[Multihash]) -> io::Result<Vec<Option<BlockLocation>>> {
         let mut keys = KeyList::with_capacity(multihashes.len());
         multihashes.iter().for_each(|multihash| keys.push(&[ROW], multihash.as_bytes()));
-        let values = self.table.view().get_many(&keys.as_slices()).map_err(|error| io_error(error.source))?;
+        let values = self.read(|| self.table.view().get_many(&keys.as_slices()))?;
         let decode = |value: Vec<u8>| decode_location(&value).ok_or_else(|| self.damaged("row"));
         values.into_iter().map(|value| value.map(decode).transpose()).collect()
     }
 
     pub(crate) fn dead_records(&self, multihash: &Multihash) -> io::Result<DeadRecords> {
-        let value = self.table.get(&dead_records_key(multihash)).map_err(|error| io_error(error.source))?;
+        let value = self.value_of(&dead_records_key(multihash))?;
         value.map_or_else(
             || Ok(DeadRecords::default()),
             |value| decode_dead_records(&value).ok_or_else(|| self.damaged("grave")),
@@ -140,7 +140,7 @@ impl BlockIndex {
 
     /// Reads the stored checkpoint. Returns `None` if the index is new, or was written in a later format version.
     pub(crate) fn checkpoint(&self) -> io::Result<Option<IndexCheckpoint>> {
-        let value = self.table.get(&[CHECKPOINT]).map_err(|error| io_error(error.source))?;
+        let value = self.value_of(&[CHECKPOINT])?;
         Ok(value.and_then(|value| decode_checkpoint(&value)))
     }
 
@@ -179,7 +179,7 @@ impl BlockIndex {
     }
 
     pub(crate) fn flush(&self) -> io::Result<()> {
-        self.table.flush().map_err(|error| io_error(error.source))
+        self.table.flush().map_err(|error| self.failed(error.source))
     }
 
     fn damaged(&self, what: &str) -> io::Error {
@@ -189,12 +189,29 @@ impl BlockIndex {
         io::Error::new(io::ErrorKind::InvalidData, format!("a {what} of the block index is damaged"))
     }
 
+    /// Reports the error of a write or flush.
+    fn failed(&self, cause: Cause) -> io::Error {
+        if let Some(health) = &self.health {
+            health.note(&cause);
+        }
+        io_error(cause)
+    }
+
+    fn read<T>(&self, read: impl Fn() -> Result<T, ReadError>) -> io::Result<T> {
+        let read = || read().map_err(|error| error.source);
+        self.health.as_ref().map_or_else(read, |health| health.read(read)).map_err(io_error)
+    }
+
+    fn value_of(&self, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
+        self.read(|| self.table.get(key))
+    }
+
     fn scan(&self, first: &[u8], end: &[u8], limit: usize) -> io::Result<Vec<Pair>> {
-        self.table.view().scan(KeyRange { first, end }, limit).map_err(|error| io_error(error.source))
+        self.read(|| self.table.view().scan(KeyRange { first, end }, limit))
     }
 
     fn change(&self, changes: impl Iterator<Item = Change>) -> io::Result<()> {
-        self.table.write(WriteBatch { changes: changes.collect() }).map_err(|error| io_error(error.source))
+        self.table.write(WriteBatch { changes: changes.collect() }).map_err(|error| self.failed(error.source))
     }
 }
 

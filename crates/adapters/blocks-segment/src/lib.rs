@@ -8,7 +8,7 @@
 //!   put ──▶ queue (64 MiB) ──▶ blocks-write ──append──▶ 0000000000000007.segment (active)
 //!                                   │ one sync for all pending puts
 //!                                   ▼
-//!   put resolves ◀──────────── index: multihash → (segment, offset, length)      RocksDB, rebuildable
+//!   put resolves ◀──────────── index: multihash → (segment, offset, length)      LSM tree, rebuildable
 //!                                   ▲
 //!   get ──▶ blocks-read-0..n ───────┴──read, hash──▶ any segment
 //! ```
@@ -29,17 +29,24 @@
 //!   opened by path also rebuilds its index as soon as a call finds it corrupt. Calls wait for the rebuild, and a write
 //!   retried after it may report "already present" or "absent". If the rebuild finds missing segments or gaps, all
 //!   calls fail until the store is reopened.
+//! - The RocksDB index of an IPFS node or of release 0.7.0 is replaced on the first open, as if you had deleted it. Only
+//!   the old index knows the blocks of a segment that was lost or truncated, so they become absent instead of damaged.
 //!
 //! # Threads
 //!
-//! `blocks-write` performs all writes, including compaction. The `blocks-read-…` threads read and verify blocks:
-//! one per core, but at least 4 and at most 16.
-//! Index lookups (`has`, `stat`, `list`) run on the caller's thread. `table-write` periodically writes index changes to
-//! RocksDB. All other threads belong to RocksDB.
+//! `blocks-write` performs all writes, including compaction. The `blocks-read-…` threads read and verify blocks. A store
+//! starts with one, and adds more while all are busy: up to one per core, with a limit between 4 and 16. Index lookups
+//! (`has`, `stat`, `list`) run on the caller's thread. All other threads belong to the index's table.
 //!
 //! # Dependencies
 //!
-//! The crate is built on `blockraft-blocks`. It is independent of Raft and needs no async runtime.
+//! The crate is built on `blockraft-blocks` and `blockraft-table-lsm`. It is independent of Raft, and needs neither an
+//! async runtime nor a C++ compiler.
+//!
+//! # Platforms
+//!
+//! Only Linux preallocates segment files. On macOS and Windows, [`Options::reserve_bytes`] alone keeps the disk from
+//! filling up, so a quota or another writer that takes the reserve can fail a write and poison the store.
 //!
 //! # When not to use it
 //!
@@ -79,6 +86,7 @@ pub mod format;
 mod header_footer;
 mod index;
 pub mod options;
+mod read_threads;
 pub mod reader;
 mod rebuilder;
 pub mod recovery;
@@ -103,7 +111,13 @@ pub use recovery_report::{DamagedBlock, DamagedRange, RecoveryReport};
 pub use segments::{Segments, Write, Written};
 pub use status::Status;
 pub use store::SegmentStore;
-pub use table::{MemoryTable, RocksTable};
+pub use table::MemoryTable;
+
+/// Items for blockraft's other crates, which any release may change.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::table::engine::IndexEngine;
+}
 
 #[cfg(test)]
 mod tests;

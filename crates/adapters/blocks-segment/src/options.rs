@@ -16,7 +16,8 @@ pub struct Options {
     /// The maximum number of records in a segment, which limits the memory used for building its footer. At least 16;
     /// 65,536 by default.
     pub segment_records_max: usize,
-    /// The size of the extents in which segment files are preallocated; 32 MiB by default.
+    /// The size of the extents in which segment files are preallocated; 32 MiB by default. A small store uses
+    /// smaller extents, which grow with it from 1 MiB.
     pub extent_bytes: u64,
     /// Puts are refused if they would leave less than this free. Deletes and compaction may use the reserve, and so may
     /// other writers on the same file system, such as the log. To compact on a full disk, the store needs a reserve
@@ -72,7 +73,7 @@ impl Default for OpenFileLimits {
         Self {
             segments: (granted / 4).min(SEGMENTS_MAX),
             index: (granted / 8).min(INDEX_MAX),
-            index_cache_bytes: blockraft_table_rocksdb::Options::default().cache_bytes,
+            index_cache_bytes: INDEX_CACHE_BYTES,
         }
     }
 }
@@ -114,3 +115,5 @@ const SEGMENTS_MAX: usize = 4_096;
 
 /// The upper limit for the default number of open index files, which is enough for an index of 64 GiB.
 const INDEX_MAX: usize = 1_024;
+
+const INDEX_CACHE_BYTES: usize = 32 << 20;

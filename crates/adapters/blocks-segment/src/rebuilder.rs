@@ -4,11 +4,9 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::path::Path;
 use std::sync::Arc;
 
 use blockraft_blocks::ReadError;
-use blockraft_table_rocksdb::{DatabaseHealth, Options as TableOptions};
 use parking_lot::RwLock;
 use tracing::{error, warn};
 
@@ -19,25 +17,28 @@ use crate::options::{OpenFileLimits, Options};
 use crate::reader::{SegmentReader, index_failed};
 use crate::recovery::OpenError;
 use crate::segments::Segments;
-use crate::table::{MemoryTable, RocksTable};
+use crate::table::MemoryTable;
+use crate::table::directory::IndexDirectory;
 
-/// Opens a store's segments together with their RocksDB index, and rebuilds the index if it is damaged.
+/// Opens a store's segments together with their index, and rebuilds the index if it is damaged.
 pub(crate) struct IndexRebuilder {
     disk: Arc<dyn Disk>,
-    health: Arc<DatabaseHealth>,
+    index: IndexDirectory,
     options: Options,
     files: OpenFileLimits,
     rebuilds_left: u32,
 }
 
 impl IndexRebuilder {
-    pub(crate) fn new(disk: Arc<dyn Disk>, index: &Path, options: Options, files: OpenFileLimits) -> Self {
-        Self { disk, health: Arc::new(DatabaseHealth::of(index)), options, files, rebuilds_left: REBUILDS_MAX }
+    pub(crate) fn new(disk: Arc<dyn Disk>, index: IndexDirectory, options: Options, files: OpenFileLimits) -> Self {
+        Self { disk, index, options, files, rebuilds_left: REBUILDS_MAX }
     }
 
     pub(crate) fn open(&self) -> Result<Segments, OpenError> {
+        // Check the options first, so that a refused call doesn't discard the index of another engine.
+        self.options.check()?;
         match self.open_once(None) {
-            Err(_) if self.health.is_damaged() => self.open_once(None),
+            Err(_) if self.index.is_damaged() => self.open_once(None),
             opened => opened,
         }
     }
@@ -46,7 +47,7 @@ impl IndexRebuilder {
     /// the store. So does a rebuild that can't find all records, because callers check for lost blocks only when they
     /// open the store.
     pub(crate) fn rebuild(&mut self, segments: &mut Segments, reader: &SegmentReaderSlot) -> bool {
-        if !self.health.is_damaged() || segments.is_poisoned_for_good {
+        if !self.index.is_damaged() || segments.is_poisoned_for_good {
             return false;
         }
         segments.poisoned_by = Some("rebuild the block index".to_owned());
@@ -89,16 +90,8 @@ impl IndexRebuilder {
     }
 
     fn open_once(&self, synced: Option<RecordPosition>) -> Result<Segments, OpenError> {
-        let attempt =
-            || format!("open the block index of {}", self.health.path().parent().unwrap_or(Path::new("")).display());
-        let limits = TableOptions {
-            open_files_max: u32::try_from(self.files.index).unwrap_or(u32::MAX),
-            cache_bytes: self.files.index_cache_bytes,
-            ..TableOptions::default()
-        };
-        let table = RocksTable::open_watched(self.health.clone(), limits)
-            .map_err(|source| OpenError::Failed { attempt: attempt(), source })?;
-        let index = BlockIndex::watched(Arc::new(table), self.health.clone());
+        let attempt = || format!("open the block index in {}", self.index.path().display());
+        let index = self.index.open(self.files).map_err(|source| OpenError::Failed { attempt: attempt(), source })?;
         Segments::open_synced(self.disk.clone(), index, self.options, self.files, synced)
     }
 }

@@ -3,7 +3,7 @@
 use std::io;
 use std::ops::Range;
 
-use blockraft_platform::Errno;
+use blockraft_platform::is_device_error;
 
 use crate::disk::DiskFile;
 use crate::format::record::HEADER_BYTES_MAX;
@@ -143,7 +143,7 @@ pub(crate) fn header_at(file: &dyn DiskFile, mark: RecordMagic, offset: u64) -> 
 /// Reads like `read_at`, but returns zeroes for sectors that the disk can't read, so that they count as damage.
 pub(crate) fn read_or_zero(file: &dyn DiskFile, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
     match file.read_at(buffer, offset) {
-        Err(error) if error.raw_os_error() == Some(Errno::IO.raw_os_error()) => {
+        Err(error) if is_device_error(&error) => {
             buffer.fill(0);
             let left = file.length()?.saturating_sub(offset);
             Ok(buffer.len().min(usize::try_from(left).unwrap_or(usize::MAX)))

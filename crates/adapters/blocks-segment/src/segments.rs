@@ -266,14 +266,16 @@ impl Segments {
     /// next segment.
     pub(crate) fn reserve(&mut self, bytes: u64) -> Result<SpaceCheck, StoreFailure> {
         let bytes = bytes + self.active.rolling_bytes();
-        if bytes <= self.active.reserved_bytes() {
+        if bytes <= self.active.reserved_bytes() || !self.active.can_preallocate() {
             return Ok(SpaceCheck::Expected);
         }
         // Limit the preallocation so that it leaves the free space reserve untouched. Only the record itself may use
         // the reserve.
         let spare = self.disk_free_bytes()?.saturating_sub(self.options.reserve_bytes);
         let bounded = self.size_limit.map_or(u64::MAX, |size_limit| size_limit.extent_bytes(self.file_bytes()));
-        self.active.reserve(bytes, self.options.extent_bytes.min(spare).min(bounded))
+        // Let the extents grow with the store, since a host may run many stores that are nearly empty.
+        let extent_bytes = self.options.extent_bytes.min(self.file_bytes().max(FIRST_EXTENT_BYTES));
+        self.active.reserve(bytes, extent_bytes.min(spare).min(bounded))
     }
 
     pub(crate) fn disk_free_bytes(&self) -> Result<u64, StoreFailure> {
@@ -380,3 +382,6 @@ pub(crate) enum IndexFlushOutcome {
     /// The flush is postponed until fewer files are open.
     Later,
 }
+
+/// The largest extent of an empty store.
+const FIRST_EXTENT_BYTES: u64 = 1 << 20;

@@ -20,6 +20,7 @@ use tokio::sync::{Semaphore, mpsc as bounded, oneshot};
 use crate::active::segment_of;
 use crate::disk::{DirectoryDisk, Disk};
 use crate::options::{InvalidOption, OpenFileLimits, Options};
+use crate::read_threads::{READ_THREADS_MAX, READ_THREADS_MIN, ReadJob, ReadThreads};
 use crate::reader::SegmentReader;
 use crate::rebuilder::{IndexRebuilder, SegmentReaderSlot};
 use crate::recovery::OpenError;
@@ -27,6 +28,8 @@ use crate::recovery_report::RecoveryReport;
 use crate::segments::{Segments, VouchedWrite, Written};
 use crate::size_limit::StoreSizeLimit;
 use crate::status::Status;
+use crate::table::directory::IndexDirectory;
+use crate::table::engine::IndexEngine;
 use crate::writer::{ReplySender, WriterRequest, WriterThread};
 
 /// Blocks in append-only segment files.
@@ -43,8 +46,8 @@ pub struct SegmentStore {
     recovered: RecoveryReport,
     reserve_bytes: u64,
     can_rebuild: bool,
-    writer: Mutex<Option<JoinHandle<()>>>,
-    readers: Mutex<Vec<JoinHandle<()>>>,
+    /// The writer thread and the first reader thread, which waits for the other readers.
+    threads: Mutex<Vec<JoinHandle<()>>>,
 }
 
 // Every update leaves the store's internal state consistent, so the store may be used after a caught panic.
@@ -57,20 +60,12 @@ struct ReadPool {
     jobs: bounded::Sender<ReadJob>,
 }
 
-enum ReadJob {
-    Hashed { multihashes: Vec<Multihash>, reply: oneshot::Sender<Result<Vec<Lookup>, ReadError>> },
-    Vouched { multihash: Multihash, reply: oneshot::Sender<Result<Option<VouchedBlock>, ReadError>> },
-    Intact { multihash: Multihash, reply: oneshot::Sender<Result<bool, ReadError>> },
-    Missing { reply: oneshot::Sender<Result<Vec<u64>, ReadError>> },
-    FreeBytes { reply: oneshot::Sender<Result<Option<u64>, ReadError>> },
-}
-
 impl SegmentStore {
     /// Opens the store in a directory, or creates one.
     ///
     /// The directory holds the segments and a lock file, and its subdirectory `index` holds the index. Opening reads
     /// the records that the index lacks: few after a clean close, at most a segment after a crash, and the footers of
-    /// all segments if the index is gone.
+    /// all segments if the index is gone. The RocksDB index of an IPFS node or of release 0.7.0 is replaced.
     ///
     /// # Errors
     ///
@@ -86,7 +81,17 @@ impl SegmentStore {
     ///
     /// As [`open`](Self::open).
     pub fn open_bounded(path: impl AsRef<Path>, options: Options, files: OpenFileLimits) -> Result<Self, OpenError> {
-        let path = path.as_ref();
+        Self::open_with_engine(path.as_ref(), options, files, IndexEngine::LSM)
+    }
+
+    /// As [`open_bounded`](Self::open_bounded), with the index in `engine`.
+    #[doc(hidden)]
+    pub fn open_with_engine(
+        path: &Path,
+        options: Options,
+        files: OpenFileLimits,
+        engine: IndexEngine,
+    ) -> Result<Self, OpenError> {
         let failed = |attempt: &str, source: io::Error| OpenError::Failed {
             attempt: format!("{attempt} {}", path.display()),
             source,
@@ -95,7 +100,7 @@ impl SegmentStore {
             io::ErrorKind::WouldBlock => OpenError::Locked { path: path.display().to_string() },
             _ => failed("open the directory", error),
         })?;
-        let rebuilder = IndexRebuilder::new(Arc::new(disk), &path.join(INDEX), options, files);
+        let rebuilder = IndexRebuilder::new(Arc::new(disk), IndexDirectory::of_store(path, engine), options, files);
         Self::run(rebuilder.open()?, Some(rebuilder))
     }
 
@@ -121,13 +126,23 @@ impl SegmentStore {
         options: Options,
         files: OpenFileLimits,
     ) -> Result<Self, OpenError> {
-        let path = path.as_ref();
+        Self::open_existing_with_engine(path.as_ref(), options, files, IndexEngine::LSM)
+    }
+
+    /// As [`open_existing_bounded`](Self::open_existing_bounded), with the index in `engine`.
+    #[doc(hidden)]
+    pub fn open_existing_with_engine(
+        path: &Path,
+        options: Options,
+        files: OpenFileLimits,
+        engine: IndexEngine,
+    ) -> Result<Self, OpenError> {
         let listed = has_segments(path);
         let attempt = || format!("list {}", path.display());
         if !listed.map_err(|source| OpenError::Failed { attempt: attempt(), source })? {
             return Err(OpenError::Missing { path: path.display().to_string() });
         }
-        Self::open_bounded(path, options, files)
+        Self::open_with_engine(path, options, files, engine)
     }
 
     /// Opens the store on the given `Disk` implementation, with its index in `table`.
@@ -154,14 +169,8 @@ impl SegmentStore {
         };
         let writer = spawn("blocks-write".to_owned(), Box::new(|| writer.run()))?;
         let (jobs, received) = bounded::channel(READ_JOBS_MAX);
-        let received = Arc::new(Mutex::new(received));
-        let threads = thread::available_parallelism().map_or(1, usize::from).clamp(READ_THREADS_MIN, READ_THREADS_MAX);
-        let mut readers = Vec::with_capacity(threads);
-        for number in 0..threads {
-            let reader = reader.clone();
-            let received = received.clone();
-            readers.push(spawn(format!("blocks-read-{number}"), Box::new(move || read_jobs(&reader, &received)))?);
-        }
+        let readers = ReadThreads::new(reader.clone(), received);
+        let readers = spawn("blocks-read-0".to_owned(), Box::new(|| readers.run()))?;
         Ok(Self {
             requests: Mutex::new(requests),
             reads: RwLock::new(Some(ReadPool { reader, jobs })),
@@ -170,8 +179,7 @@ impl SegmentStore {
             recovered,
             reserve_bytes,
             can_rebuild,
-            writer: Mutex::new(Some(writer)),
-            readers: Mutex::new(readers),
+            threads: Mutex::new(vec![writer, readers]),
         })
     }
 
@@ -365,11 +373,10 @@ impl SegmentStore {
         // Replace the sender with a disconnected one. Dropping the old sender closes the queue, which makes the writer
         // thread exit.
         *self.requests.lock() = mpsc::channel().0;
-        // Hold the locks on `writer` and `readers` while joining the threads, so that a concurrent call to `stop` also
-        // waits until all of them have exited.
-        let mut writer = self.writer.lock();
-        let mut readers = self.readers.lock();
-        for thread in writer.take().into_iter().chain(readers.drain(..)) {
+        // Hold the lock while joining the threads, so that a concurrent call to `stop` also waits until all of them
+        // have exited.
+        let mut threads = self.threads.lock();
+        for thread in threads.drain(..) {
             // Ignore a thread's panic: callers that were waiting for the thread get errors from its closed channels.
             let _ = thread.join();
         }
@@ -469,34 +476,6 @@ fn blocks_per_job(multihashes: &[Multihash]) -> usize {
     (multihashes.len() / READ_THREADS_MAX).clamp(least, READ_BATCH_MAX)
 }
 
-/// The main loop of a reader thread (`blocks-read-0` and so on), which takes one job at a time from the shared queue.
-fn read_jobs(reader: &SegmentReaderSlot, received: &Mutex<bounded::Receiver<ReadJob>>) {
-    loop {
-        let job = received.lock().blocking_recv();
-        let Some(job) = job else { return };
-        // Errors from sending the reply are ignored, since the caller may have stopped waiting.
-        match job {
-            ReadJob::Hashed { multihashes, reply } => {
-                drop(reply.send(reader.with(|reader| reader.get_many(&multihashes))));
-            }
-            ReadJob::Vouched { multihash, reply } => {
-                drop(reply.send(reader.with(|reader| reader.get_vouched(&multihash))));
-            }
-            ReadJob::Intact { multihash, reply } => {
-                drop(reply.send(reader.with(|reader| reader.is_intact(&multihash))));
-            }
-            ReadJob::Missing { reply } => {
-                let failed =
-                    |error| ReadError::Failed { attempt: "list the segments".to_owned(), source: Arc::new(error) };
-                drop(reply.send(reader.with(|reader| reader.files().missing().map_err(failed))));
-            }
-            ReadJob::FreeBytes { reply } => {
-                drop(reply.send(reader.with(|reader| Ok(reader.files().free_bytes().ok()))));
-            }
-        }
-    }
-}
-
 /// Whether a directory exists and has at least one segment. A store has a segment from its first opening on.
 fn has_segments(path: &Path) -> io::Result<bool> {
     let entries = match fs::read_dir(path) {
@@ -520,7 +499,6 @@ fn queue_bytes(write: &VouchedWrite) -> u32 {
     WRITE_OVERHEAD_BYTES + u32::try_from(body).unwrap_or(u32::MAX / 2)
 }
 
-const INDEX: &str = "index";
 /// The capacity of the write queue in bytes. Callers wait while the queue is full.
 const QUEUE_BYTES_MAX: u32 = 64 << 20;
 /// The approximate maximum size of one request to the writer thread. Larger calls are split into several requests.
@@ -528,10 +506,6 @@ const CHUNK_BYTES_MAX: u32 = 4 << 20;
 /// The maximum number of writes for which a request to the writer thread preallocates memory.
 const USUAL_WRITES_MAX: usize = 512;
 const WRITE_OVERHEAD_BYTES: u32 = 256;
-/// The minimum and maximum number of reader threads; in between, there is one per core. Even a machine with few cores
-/// needs several, because readers also wait for the disk.
-const READ_THREADS_MIN: usize = 4;
-const READ_THREADS_MAX: usize = 16;
 const READ_JOBS_MAX: usize = 64;
 /// The number of blocks that AVX2 hashes in parallel, and therefore the preferred size of a read job.
 const READ_BATCH: usize = 8;

@@ -1,5 +1,6 @@
 mod compaction;
 mod damage;
+mod engines;
 mod files;
 mod footers;
 mod format;

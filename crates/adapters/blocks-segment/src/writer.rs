@@ -87,14 +87,14 @@ impl WriterThread {
                 match self.received.recv_timeout(self.delay_left()) {
                     Ok(request) => Some(request),
                     Err(RecvTimeoutError::Timeout) => None,
-                    Err(RecvTimeoutError::Disconnected) => return,
+                    Err(RecvTimeoutError::Disconnected) => return self.abandon(),
                 }
             } else {
                 self.delay.caught_up();
                 self.end_reclaiming();
                 match self.received.recv() {
                     Ok(request) => Some(request),
-                    Err(_) => return,
+                    Err(_) => return self.abandon(),
                 }
             };
             let requests = self.gather(first);
@@ -113,6 +113,15 @@ impl WriterThread {
                 let _ = self.with_intact_index(Segments::remove_dead);
             }
             self.publish();
+        }
+    }
+
+    /// Ends a store that was dropped without a close. Flushes the index if the store owns it, since its checkpoint lets the
+    /// next recovery tell damage in the last commit from a torn write.
+    fn abandon(mut self) {
+        if self.rebuilder.is_some() {
+            // Ignore an error: the next recovery then replays the records, as after a crash.
+            let _ = self.segments.flush();
         }
     }
 

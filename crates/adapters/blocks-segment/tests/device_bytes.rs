@@ -1,4 +1,5 @@
 //! The bytes written to the device for each byte put, as counted by the kernel.
+#![cfg(target_os = "linux")]
 #![expect(clippy::unwrap_used, reason = "clippy knows only the functions marked as tests, not what they call")]
 
 use std::fs;
@@ -9,7 +10,7 @@ use blockraft_blocks::{Block, BlockStore, HashCode};
 use blockraft_blocks_segment::{Options, SegmentStore};
 use futures::executor::block_on;
 
-/// Bytes that this process made the kernel write. RocksDB's are included, but not the journals of the file system.
+/// Bytes that this process made the kernel write. The index's are included, but not the journals of the file system.
 fn written_by_this_process() -> u64 {
     let io = fs::read_to_string("/proc/self/io").unwrap();
     io.lines().find_map(|line| line.strip_prefix("write_bytes: ")).unwrap().parse().unwrap()

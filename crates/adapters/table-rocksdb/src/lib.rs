@@ -9,7 +9,7 @@
 //!
 //! # Dependencies
 //!
-//! The crate implements [`blockraft_table::Table`]. The catalog and the segment store's index use this table, in
+//! The crate implements [`blockraft_table::Table`]. The IPFS node's catalog and block index use this table, in
 //! separate directories with their own rules about other files.
 //!
 //! # Example
@@ -51,8 +51,9 @@ pub mod table;
 mod watched;
 mod worker;
 
+pub use blockraft_platform::DatabaseHealth;
 pub use buffered::BufferedTable;
-pub use health::DatabaseHealth;
+pub use health::{classify_failure, health_of};
 pub use options::{BackgroundErrorPolicy, Options};
 pub use table::{MissingDatabasePolicy, RocksTable};
 pub use watched::HealthTrackingTable;

@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
+use blockraft_platform::DatabaseHealth;
 use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
 use blockraft_table::{KeyRange, PageLimit, Table, TableDiskSpace, View, WriteBatch};
-
-use crate::health::DatabaseHealth;
 
 /// A RocksDB table that reports its failures to a [`DatabaseHealth`], which decides whether they are damage.
 #[derive(Debug)]
@@ -33,7 +32,7 @@ impl<T: Table> Table for HealthTrackingTable<T> {
     }
 
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ReadError> {
-        self.health.read(|| self.table.get(key))
+        read_tracked(&self.health, || self.table.get(key))
     }
 
     fn write(&self, batch: WriteBatch) -> Result<(), WriteError> {
@@ -59,18 +58,22 @@ impl<T: Table> Table for HealthTrackingTable<T> {
 
 impl View for HealthTrackingView<'_> {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ReadError> {
-        self.health.read(|| self.view.get(key))
+        read_tracked(self.health, || self.view.get(key))
     }
 
     fn get_many(&self, keys: &[&[u8]]) -> Result<Vec<Option<Vec<u8>>>, ReadError> {
-        self.health.read(|| self.view.get_many(keys))
+        read_tracked(self.health, || self.view.get_many(keys))
     }
 
     fn scan(&self, range: KeyRange<'_>, limit: usize) -> Result<Vec<Pair>, ReadError> {
-        self.health.read(|| self.view.scan(range, limit))
+        read_tracked(self.health, || self.view.scan(range, limit))
     }
 
     fn scan_page(&self, range: KeyRange<'_>, limit: PageLimit) -> Result<Vec<Pair>, ReadError> {
-        self.health.read(|| self.view.scan_page(range, limit))
+        read_tracked(self.health, || self.view.scan_page(range, limit))
     }
+}
+
+fn read_tracked<T>(health: &DatabaseHealth, read: impl Fn() -> Result<T, ReadError>) -> Result<T, ReadError> {
+    health.read(|| read().map_err(|error| error.source)).map_err(|source| ReadError { source })
 }

@@ -1,4 +1,4 @@
-//! The file-system calls that differ between Linux, macOS and Windows, and the durable replacement of files.
+//! The file-system calls that differ between Linux, macOS and Windows, durable file replacement, and damage markers.
 //!
 //! This crate is internal to blockraft, and any release may change it.
 //!
@@ -23,6 +23,7 @@
 //!   on each, and `sync_all` once.
 
 mod data_path;
+mod database_health;
 mod directory;
 pub mod durable_file;
 #[cfg(windows)]
@@ -36,6 +37,7 @@ mod space;
 pub use std::os::unix::fs::FileExt;
 
 pub use data_path::DataPathGuard;
+pub use database_health::{DEVICE_ERRORS, DatabaseHealth, FailureKind, is_device_error};
 pub use directory::{open_lock_file, sync_directory, sync_parent, sync_with_ancestors};
 #[cfg(windows)]
 pub use errno::Errno;

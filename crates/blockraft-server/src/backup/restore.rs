@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, ensure};
 use blockraft_blocks::BlockStore;
-use blockraft_blocks_segment::{Options as SegmentOptions, SegmentStore};
+use blockraft_blocks_segment::Options as SegmentOptions;
 use blockraft_catalog::dump::DumpImporter;
 use blockraft_catalog::settings_records::cid_of;
 use blockraft_catalog::{
@@ -44,6 +44,7 @@ use crate::file_access::{check_owner, is_directory, is_present};
 use crate::init::{form_with, single_node_data_dir};
 use crate::location::{SINGLE_NODE_ADDRESS, free_port};
 use crate::open_files::OpenFileLimits;
+use crate::parts::segments::{MissingSegments, open_segments};
 
 /// The options of [`restore`].
 #[derive(Clone, Debug, Default)]
@@ -190,7 +191,7 @@ async fn write_blocks(
 ) -> Result<MissingBlocks, anyhow::Error> {
     // Reserve no free disk space during the restore. The node applies its own reserve setting once it runs.
     let segments = SegmentOptions { reserve_bytes: 0, ..SegmentOptions::default() };
-    let blocks = SegmentStore::open_existing_bounded(path, segments, OpenFileLimits::claim().store());
+    let blocks = open_segments(path, segments, OpenFileLimits::claim().store(), MissingSegments::Refuse);
     let blocks: Arc<dyn BlockStore> = Arc::new(blocks.context("opening the block store")?);
     let restored = repository.restore_blocks(backup, &StoreAccess(Arc::clone(&blocks)), on_missing).await;
     let closed = blocks.close().await;

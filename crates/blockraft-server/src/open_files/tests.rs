@@ -3,7 +3,7 @@ use std::process::Command;
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, HashCode};
-use blockraft_blocks_segment::{Options, SegmentStore};
+use blockraft_blocks_segment::Options;
 use blockraft_catalog_rocksdb::{RocksTable, RocksTableOptions};
 use blockraft_log_rocksdb::{RocksLog, RocksLogConfig};
 use blockraft_node::{Consistency, Identity, Node, NodeConfig, Parts};
@@ -12,6 +12,7 @@ use blockraft_types::{BootNonce, ClusterId, Incarnation, Membership, NodeId};
 use rustix::process::{Resource, Rlimit, setrlimit};
 
 use super::OpenFileLimits;
+use crate::parts::segments::{MissingSegments, open_segments};
 
 #[test]
 fn a_quarter_of_any_usable_limit_at_least_is_left_for_sockets_and_reads() {
@@ -77,7 +78,9 @@ async fn start(directory: &Path, boot: u64) -> Node {
     let parts = Parts {
         log: Box::new(log.unwrap()),
         transport: Arc::new(Network::new().endpoint(Peer { node, incarnation, boot })),
-        blocks: Arc::new(SegmentStore::open_bounded(directory.join("blocks"), segments, files.store()).unwrap()),
+        blocks: Arc::new(
+            open_segments(&directory.join("blocks"), segments, files.store(), MissingSegments::Create).unwrap(),
+        ),
         table: Arc::new(table.unwrap()),
     };
     blockraft_node::start(NodeConfig::new(identity, Membership::of_voters([(node, incarnation)])), parts).await.unwrap()

@@ -15,7 +15,7 @@ use blockraft_log::{LogState, LogStore};
 use blockraft_log_rocksdb::{RocksLog, RocksLogConfig};
 use blockraft_node::NodeConfig;
 use blockraft_node_core::member::lost_tail;
-use blockraft_table_rocksdb::{DatabaseHealth, HealthTrackingTable};
+use blockraft_table_rocksdb::{DatabaseHealth, HealthTrackingTable, health_of};
 use tracing::warn;
 
 use crate::data_dir::{DataDir, is_empty_directory};
@@ -25,6 +25,7 @@ use crate::open_files::OpenFileLimits;
 use crate::parts::custom::{CatalogRebuildTiming, CustomStores, PartOpener, StoreContext};
 use crate::parts::file_watch::FileWatch;
 use crate::parts::record::CustomStoresRecord;
+use crate::parts::segments::{MissingSegments, open_segments};
 use crate::rebuild::{membership_file, previous_stores, replacement};
 use crate::recover;
 
@@ -87,7 +88,7 @@ impl OpenedStores {
             let config = config.clone();
             blocking(move || {
                 previous_stores::finish_return(&locked).context("finishing a recovery").or_kind(ErrorKind::Storage)?;
-                let health = Arc::new(DatabaseHealth::of(&locked.catalog()));
+                let health = Arc::new(health_of(&locked.catalog()));
                 let (table, log) =
                     open_or_rebuild(&locked, files, limits, &config, &health, rebuild).or_kind(ErrorKind::Storage)?;
                 Ok((table, log, Some(health)))
@@ -252,14 +253,14 @@ fn open_blocks(
 ) -> Result<Arc<dyn BlockStore>, anyhow::Error> {
     let files = files.store().with_index_cache(limits.cache_bytes_each());
     let options = SegmentOptions { reserve_bytes: limits.reserve_or_default(), ..SegmentOptions::default() };
-    let blocks = match SegmentStore::open_existing_bounded(directory.blocks(), options, files) {
+    let blocks = match open_segments(&directory.blocks(), options, files, MissingSegments::Refuse) {
         // All segments are missing, but the index exists, so the disk is mounted. Start without them, since other
         // members can supply the blocks.
         Err(BlocksError::Missing { path })
             if is_directory(&directory.blocks().join("index"))? && has_peers(directory) =>
         {
             warn!(path, "all_segments_lost");
-            SegmentStore::open_bounded(directory.blocks(), options, files)
+            open_segments(&directory.blocks(), options, files, MissingSegments::Create)
         }
         opened => opened,
     };

@@ -6,7 +6,7 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use blockraft_table_rocksdb::DatabaseHealth;
+use blockraft_table_rocksdb::health_of;
 
 use crate::data_dir::{DAMAGED_CATALOG, DataDir};
 use crate::durable_file;
@@ -65,7 +65,7 @@ pub(crate) fn finish_return(directory: &DataDir) -> io::Result<()> {
         for_files(&log, |name| fs::remove_file(log.join(name)))?;
         for_each_directory(&log, |name| fs::remove_dir_all(log.join(name)))?;
         copy_directory(&old.join("log"), &log)?;
-        durable_file::remove(&DatabaseHealth::of(&catalog).marker())?;
+        durable_file::remove(&health_of(&catalog).marker())?;
         durable_file::rename(&old, &spent)?;
     }
     remove_directory(&spent)

@@ -15,7 +15,7 @@ use blockraft_log::{Anchor, Cause, LogState, LogStore};
 use blockraft_log_rocksdb::{RocksLog, RocksLogConfig};
 use blockraft_node::NodeConfig;
 use blockraft_node_core::member::lost_tail;
-use blockraft_table_rocksdb::DatabaseHealth;
+use blockraft_table_rocksdb::{DatabaseHealth, health_of};
 use blockraft_types::{ChainDigest, Membership, NodeId, Position};
 use tracing::warn;
 
@@ -66,7 +66,7 @@ pub fn request_rebuild(path: &Path) -> Result<(), anyhow::Error> {
         "nothing was changed, because the log lacks its first entries and the other voters are no quorum: run \
          `blockraft recover` on a healthy member, or use `blockraft backup restore`"
     );
-    let marker = DatabaseHealth::of(&directory.catalog()).marker();
+    let marker = health_of(&directory.catalog()).marker();
     // Write the rebuild request if there is no marker file, or if the marker says `POSTPONED`: the next start would
     // clear such a marker, and the request would be lost.
     if !is_present(&marker)? || fs::read(&marker).context("reading the last rebuild request")? == POSTPONED {

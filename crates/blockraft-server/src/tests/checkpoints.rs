@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use blockraft_blocks::{Block, Cid, HashCode};
-use blockraft_blocks_segment::{Options, SegmentStore};
+use blockraft_blocks_segment::{OpenFileLimits, Options};
 use blockraft_catalog::{Label, ReferenceChange, ReferenceTarget};
 use blockraft_node::{BucketOpener, BucketOperation, BucketPhase, Consistency};
 use blockraft_objects::{FaultyObjectStore, MemoryObjectStore, ObjectError, ObjectStore};
@@ -22,6 +22,7 @@ use crate::backup::repository::{OnMissingBlocks, Repository, VerifyDepth};
 use crate::backup::{BucketTakeover, RestoreOptions, RestoreOutcome, restore, s3_opener};
 use crate::blocks::BlockStore;
 use crate::location::lasting_address;
+use crate::parts::segments::{MissingSegments, open_segments};
 use crate::tests::settle::{WATCHDOG, settle};
 use crate::{Server, ServerError};
 
@@ -145,7 +146,13 @@ async fn a_destroyed_cluster_returns_from_its_checkpoint_to_a_disk_or_a_bucket()
     stop([server]).await;
 
     let restored = original.restore("cold", original.with_bucket()).await.unwrap();
-    let local = SegmentStore::open_existing(original.path("cold/node-1/blocks"), Options::default()).unwrap();
+    let local = open_segments(
+        &original.path("cold/node-1/blocks"),
+        Options::default(),
+        OpenFileLimits::default(),
+        MissingSegments::Refuse,
+    )
+    .unwrap();
     assert_eq!(local.count().await.unwrap(), 0);
     local.close().await.unwrap();
     drop(local);

@@ -8,13 +8,14 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use blockraft_blocks::{Block, BlockStore, HashCode};
-use blockraft_blocks_segment::{Options, SegmentStore};
+use blockraft_blocks_segment::{OpenFileLimits, Options};
 use blockraft_test_inputs::rounds;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use tokio::time::timeout;
 
 use super::stored_cluster::{BLOCKS, COMPACTING, StoredCluster, TEST_TIMEOUT, blocks, files, serves_all, stop, until};
+use crate::parts::segments::{MissingSegments, open_segments};
 use crate::repair_advice::advice_for;
 use crate::{ErrorKind, Server, ServerError};
 
@@ -58,7 +59,9 @@ async fn intact_cluster() -> StoredCluster {
     let cluster = StoredCluster::formed(3);
     cluster.fill(&[1, 2, 3], &blocks()[..60], COMPACTING).await;
     let small = Options { segment_bytes_max: 64 << 10, reserve_bytes: 0, ..Options::default() };
-    let store = SegmentStore::open_existing(cluster.dir(3).join("blocks"), small).unwrap();
+    let store =
+        open_segments(&cluster.dir(3).join("blocks"), small, OpenFileLimits::default(), MissingSegments::Refuse)
+            .unwrap();
     store.put(Block::hash(HashCode::Sha2_256, "seals the first segment")).await.unwrap();
     store.close().await.unwrap();
     drop(store);

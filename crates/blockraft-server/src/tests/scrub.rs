@@ -4,11 +4,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use blockraft_blocks::{Block, BlockStore, HashCode};
-use blockraft_blocks_segment::{Options, SegmentStore};
+use blockraft_blocks_segment::{OpenFileLimits, Options};
 use blockraft_node::Consistency;
 use futures::future::join_all;
 use tokio::time::timeout;
 
+use crate::parts::segments::{MissingSegments, open_segments};
 use crate::tests::stored_cluster::{COMPACTING, StoredCluster, TEST_TIMEOUT, stop, until};
 use crate::{ErrorKind, Server};
 
@@ -71,7 +72,9 @@ async fn flipped_bytes_heal_by_default_and_stay_without_the_scrub() {
 async fn a_lost_segment_heals_without_a_period_after_a_restart_and_with_late_peers() {
     let cluster = filled(3).await;
     let small = Options { segment_bytes_max: 64 << 10, reserve_bytes: 0, ..Options::default() };
-    let store = SegmentStore::open_existing(cluster.dir(3).join("blocks"), small).expect("opened");
+    let store =
+        open_segments(&cluster.dir(3).join("blocks"), small, OpenFileLimits::default(), MissingSegments::Refuse)
+            .expect("opened");
     store.put(Block::hash(HashCode::Sha2_256, "seals the first segment")).await.expect("put");
     store.close().await.expect("closed");
     drop(store);

@@ -2,7 +2,6 @@
 
 use blockraft_blocks::Multihash;
 use blockraft_blocks::multihash::MULTIHASH_BYTES_MAX;
-use smallvec::SmallVec;
 
 use super::fields::FieldReader;
 use super::segment::RecordMagic;
@@ -94,16 +93,19 @@ impl RecordHeader {
     /// Appends the encoded header of a record at `offset` in the segment whose record magic is `mark`.
     pub fn encode(&self, mark: RecordMagic, offset: u64, out: &mut Vec<u8>) {
         let multihash = self.kind.multihash_bytes();
-        let mut covered = SmallVec::<u8, HEADER_BYTES_MAX>::new();
-        covered.extend_from_slice_copy(&[self.kind.code(), multihash.len() as u8, 0, 0]);
-        covered.extend_from_slice_copy(&self.length.to_le_bytes());
-        covered.extend_from_slice_copy(&self.body_crc.to_le_bytes());
-        covered.extend_from_slice_copy(&self.synced.to_le_bytes());
-        covered.extend_from_slice_copy(multihash);
-        covered.resize(self.kind.header_bytes() as usize - COVERED_FROM, 0);
+        let start = out.len();
         out.extend_from_slice(&mark.0);
-        out.extend_from_slice(&header_crc(offset, &covered).to_le_bytes());
-        out.extend_from_slice(&covered);
+        // The checksum, which is filled in last.
+        out.extend_from_slice(&[0; 4]);
+        out.extend_from_slice(&[self.kind.code(), multihash.len() as u8, 0, 0]);
+        out.extend_from_slice(&self.length.to_le_bytes());
+        out.extend_from_slice(&self.body_crc.to_le_bytes());
+        out.extend_from_slice(&self.synced.to_le_bytes());
+        out.extend_from_slice(multihash);
+        out.resize(start + self.kind.header_bytes() as usize, 0);
+        let (before, covered) = out.split_at_mut(start + COVERED_FROM);
+        let crc = before.last_chunk_mut().expect("the checksum's four bytes precede the covered ones");
+        *crc = header_crc(offset, covered).to_le_bytes();
     }
 
     /// Reads the header at `offset` of the segment whose record magic is `mark`; `None` if not intact.

@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use blockraft_blocks::{Block, BlockStore, DeleteOutcome, HashCode, Lookup, Multihash, VouchedStore, WriteError};
+use blockraft_table::{Change, Table, WriteBatch};
+use blockraft_table_lsm::LsmTable;
 use futures::executor::block_on;
 use tempfile::TempDir;
 
@@ -12,6 +14,8 @@ use super::unread::{fail, heal};
 use crate::active::file_name;
 use crate::format::segment::RECORDS_FROM;
 use crate::rebuilder::IndexRebuilder;
+use crate::table::directory::IndexDirectory;
+use crate::table::engine::IndexEngine;
 use crate::{Disk, MemoryDisk, OpenFileLimits, Options, SegmentStore};
 
 fn open(directory: &TempDir) -> SegmentStore {
@@ -38,7 +42,7 @@ fn filled() -> TempDir {
 }
 
 fn index_file(directory: &TempDir, part: &str) -> PathBuf {
-    let files = fs::read_dir(directory.path().join("index")).unwrap().map(Result::unwrap);
+    let files = fs::read_dir(directory.path().join("index/lsm")).unwrap().map(Result::unwrap);
     files.filter(|file| file.file_name().to_string_lossy().contains(part)).map(|file| file.path()).max().unwrap()
 }
 
@@ -103,7 +107,7 @@ fn a_store_opens_whole_with_any_file_of_its_index_flipped_cut_or_removed() {
         |path| fs::File::options().write(true).open(path).unwrap().set_len(10).unwrap(),
         |path| fs::remove_file(path).unwrap(),
     ];
-    for part in [".sst", "MANIFEST", "CURRENT"] {
+    for part in [".sst", "manifest"] {
         for damage in damages {
             let directory = filled();
             damage(&index_file(&directory, part));
@@ -116,12 +120,7 @@ fn a_store_opens_whole_with_any_file_of_its_index_flipped_cut_or_removed() {
 fn no_rebuild_revives_a_store_whose_disk_has_failed() {
     let directory = tempfile::tempdir().unwrap();
     let disk = MemoryDisk::new(1);
-    let open = || {
-        let index = directory.path().join("index");
-        let rebuilder =
-            IndexRebuilder::new(Arc::new(disk.clone()), &index, Options::default(), OpenFileLimits::default());
-        SegmentStore::run(rebuilder.open().unwrap(), Some(rebuilder)).unwrap()
-    };
+    let open = || run(&disk, &directory, Options::default());
     block_on(open().put_many(&blocks())).unwrap();
     flip(&index_file(&directory, ".sst"), 50);
     let store = open();
@@ -134,11 +133,14 @@ fn no_rebuild_revives_a_store_whose_disk_has_failed() {
     assert_eq!(block_on(open().stat_many(&names())).unwrap().iter().flatten().count(), 600);
 }
 
-fn open_on(disk: &MemoryDisk, directory: &TempDir) -> SegmentStore {
-    let index = directory.path().join("index");
-    let options = Options { segment_records_max: 250, ..super::small() };
-    let rebuilder = IndexRebuilder::new(Arc::new(disk.clone()), &index, options, OpenFileLimits::default());
+fn run(disk: &MemoryDisk, directory: &TempDir, options: Options) -> SegmentStore {
+    let index = IndexDirectory::of_store(directory.path(), IndexEngine::LSM);
+    let rebuilder = IndexRebuilder::new(Arc::new(disk.clone()), index, options, OpenFileLimits::default());
     SegmentStore::run(rebuilder.open().unwrap(), Some(rebuilder)).unwrap()
+}
+
+fn open_on(disk: &MemoryDisk, directory: &TempDir) -> SegmentStore {
+    run(disk, directory, Options { segment_records_max: 250, ..super::small() })
 }
 
 /// A running store of three segments, with damage in its index that no call has met.
@@ -187,9 +189,10 @@ fn a_running_store_refuses_an_index_that_lacks_records() {
 fn an_undecodable_row_causes_a_rebuild() {
     for key in [[b"m", names()[200].as_bytes()].concat(), b"u".to_vec()] {
         let directory = filled();
-        let database = rocksdb::DB::open_default(directory.path().join("index")).unwrap();
-        database.put(key, "no row").and_then(|()| database.flush()).unwrap();
-        drop(database);
+        let table = LsmTable::open_existing(directory.path().join("index/lsm")).unwrap();
+        table.write(WriteBatch { changes: vec![Change::Set { key, value: b"no row".to_vec() }] }).unwrap();
+        table.flush().unwrap();
+        drop(table);
         assert_whole(&open(&directory));
     }
 }

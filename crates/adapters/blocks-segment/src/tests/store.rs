@@ -11,7 +11,7 @@ use futures::executor::block_on;
 use futures::future::join_all;
 
 use super::{block, small};
-use crate::{MemoryDisk, MemoryTable, OpenError, Options, SegmentStore};
+use crate::{Disk, MemoryDisk, MemoryTable, OpenError, Options, SegmentStore};
 
 #[test]
 fn a_directory_that_is_open_is_refused_until_it_is_closed_or_dropped() {
@@ -85,12 +85,7 @@ fn an_index_that_is_gone_or_garbage_is_rebuilt() {
         if round == 0 {
             fs::remove_dir_all(&index).unwrap();
         } else {
-            for entry in fs::read_dir(&index).unwrap() {
-                let path = entry.unwrap().path();
-                if path.file_name().unwrap().to_string_lossy().starts_with("MANIFEST") {
-                    fs::write(&path, b"garbage").unwrap();
-                }
-            }
+            fs::write(index.join("lsm/manifest"), b"garbage").unwrap();
         }
     }
 }
@@ -98,7 +93,7 @@ fn an_index_that_is_gone_or_garbage_is_rebuilt() {
 #[test]
 fn an_index_that_cannot_be_read_is_rebuilt() {
     let directory = tempfile::tempdir().unwrap();
-    let index = directory.path().join("index");
+    let index = directory.path().join("index/lsm");
     let store = SegmentStore::open(directory.path(), small()).unwrap();
     block_on(async {
         for n in 0..400 {
@@ -126,6 +121,21 @@ fn an_index_that_cannot_be_read_is_rebuilt() {
     block_on(store.close()).unwrap();
     // A rebuilt index is kept.
     assert_eq!(SegmentStore::open(directory.path(), small()).unwrap().recovered().replayed_records, 0);
+}
+
+#[test]
+fn extents_grow_with_the_store_up_to_their_limit() {
+    let disk = MemoryDisk::new(1);
+    disk.set_capacity_bytes(1 << 30);
+    let options = Options { reserve_bytes: 0, extent_bytes: 2 << 20, ..Options::default() };
+    let store = SegmentStore::open_on(Arc::new(disk.clone()), Arc::new(MemoryTable::new()), options).unwrap();
+    let mut sizes = Vec::new();
+    for byte in 0..24 {
+        block_on(store.put(Block::hash(HashCode::Blake3, vec![byte; 256 << 10]))).unwrap();
+        sizes.push(((1 << 30) - disk.free_bytes().unwrap()) >> 20);
+    }
+    sizes.dedup();
+    assert_eq!(sizes, [1, 2, 4, 6, 8]);
 }
 
 #[test]

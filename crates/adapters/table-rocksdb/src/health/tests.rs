@@ -5,17 +5,17 @@ use std::io;
 use std::path::Path;
 
 use blockraft_platform::Errno;
-use blockraft_table::table::ReadError;
+use blockraft_table::table::Cause;
 
-use super::DatabaseHealth;
+use super::health_of;
 
 /// Reads through so many failures. Returns whether the read succeeded, and whether the index is condemned.
 fn read(dir: &Path, errno: Errno, failures: u32) -> (bool, bool) {
-    let health = DatabaseHealth::of(&dir.join("index"));
+    let health = health_of(&dir.join("index"));
     let reads = Cell::new(0);
-    let failure = || ReadError { source: format!("IO error: While pread: {}", io::Error::from(errno)).into() };
+    let failure = || Cause::from(format!("IO error: While pread: {}", io::Error::from(errno)));
     let read = health.read(|| if reads.replace(reads.get() + 1) < failures { Err(failure()) } else { Ok(()) });
-    assert_eq!(DatabaseHealth::of(health.path()).is_damaged(), health.is_damaged(), "the next process disagrees");
+    assert_eq!(health_of(health.path()).is_damaged(), health.is_damaged(), "the next process disagrees");
     (read.is_ok(), health.is_damaged())
 }
 
