@@ -9,6 +9,7 @@ mod padding;
 mod poison;
 mod power;
 mod quota;
+mod read_threads;
 mod rebuild;
 mod size_limit;
 mod stale;
