@@ -1,5 +1,6 @@
 mod compaction;
 mod damage;
+mod engines;
 mod files;
 mod footers;
 mod format;
@@ -8,6 +9,7 @@ mod padding;
 mod poison;
 mod power;
 mod quota;
+mod read_threads;
 mod rebuild;
 mod size_limit;
 mod stale;
