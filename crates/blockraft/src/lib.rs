@@ -5,7 +5,8 @@
 //!
 //! | to | use | guide in the repository's `docs/rust` |
 //! |---|---|---|
-//! | replicate a block store | [`blocks`] | `block-store.md` |
+//! | replicate a block store | [`DurableMember`] and [`blocks`] | `block-store.md` |
+//! | store named objects of any size | [`blobs`] | `blobs.md` |
 //! | replicate a state machine | [`App`] | `state-machine.md` |
 //! | keep the Raft log on disk | [`log`] | `raft-groups.md` |
 //! | connect the members | [`quic`], your own [`transport`], or [`Network`] within one process | `transports.md` |
@@ -17,19 +18,16 @@
 //! One of three durable members stores a block:
 //!
 //! ```no_run
-//! use blockraft::blocks::{BlockNode, CidBlocks, Flatfs, RedbTable, StoreResult};
-//! use blockraft::log::FileLog;
+//! use blockraft::blocks::{BlockNode, StoreResult};
 //! use blockraft::quic::Quic;
-//! use blockraft::{NodeId, RaftNode};
+//! use blockraft::{DurableMember, NodeId};
 //!
-//! async fn run(id: u64, secret: &[u8]) -> StoreResult<()> {
-//!     let blocks = CidBlocks::on_disk(Flatfs::open("store")?, RedbTable::open("raft/blocks.redb")?)?;
-//!     let node = RaftNode::builder(NodeId(id), blocks)
-//!         .members("1=10.0.0.1:7000,2=10.0.0.2:7000,3=10.0.0.3:7000")
-//!         .on_disk("raft", FileLog::opener())
-//!         .transport(Quic::from_secret(secret)?)
-//!         .start()
-//!         .await?;
+//! async fn run(new_id: Option<NodeId>, secret: &[u8]) -> StoreResult<()> {
+//!     let member = DurableMember::new("data", Quic::from_secret(secret)?);
+//!     let node = match new_id {
+//!         Some(id) => member.create(id, "1=10.0.0.1:7000,2=10.0.0.2:7000,3=10.0.0.3:7000").await?,
+//!         None => member.open().await?,
+//!     };
 //!     let cid = node.put("hello world").await?;
 //!     assert!(node.get(&cid).await?.is_some());
 //!     Ok(())
@@ -40,35 +38,50 @@
 //!
 //! | feature | adds | the build needs |
 //! |---|---|---|
-//! | `blocks` (default) | [`blocks`] | a C compiler |
+//! | `blocks` (default) | [`DurableMember`], [`blocks`] and [`blobs`] | a C compiler |
 //! | `ring` (default) | [`quic`], with ring as the provider of rustls | a C compiler |
 //! | `aws-lc-rs` | [`quic`], with aws-lc-rs as the provider of rustls | a C compiler |
-//! | `rocksdb` | `log::RocksLog` and `blocks::segment`; enables `blocks` | a C++ compiler and libclang |
+//! | `rocksdb` | `log::RocksLog`; enables `blocks` | a C++ compiler and libclang |
 //!
 //! If your program uses rustls itself, enable only the provider that it uses. With two providers, rustls panics in a
 //! plain `ClientConfig::builder()`.
 //!
 //! # Related crates
 //!
-//! This crate only re-exports others, which you can also take one by one: see `docs/rust/crates.md`. Add
-//! `blockraft-testkit` as a dev-dependency to simulate faults. The IPFS node is `blockraft-server`, and its program is
-//! `blockraft-cli`.
+//! Apart from [`DurableMember`], this crate re-exports others, which you can also take one by one: see
+//! `docs/rust/crates.md`. Add `blockraft-testkit` as a dev-dependency to simulate faults. The IPFS node is
+//! `blockraft-server`, and its program is `blockraft-cli`.
+
+#[cfg(feature = "blocks")]
+mod durable;
 
 pub use blockraft_raft::*;
 
+#[cfg(feature = "blocks")]
+pub use durable::member::DurableMember;
+
+/// Named blobs of any size on a replicated block store: streams, ranges and conditional writes.
+#[cfg(feature = "blocks")]
+pub mod blobs {
+    pub use blockraft_blobs::*;
+}
+
 /// Replicates a block store, optionally together with your own state.
 ///
-/// Give [`CidBlocks`](blocks::CidBlocks) a store: [`Flatfs`](blocks::Flatfs), or your own
+/// Start a member with [`DurableMember`], or give [`CidBlocks`](blocks::CidBlocks) your own
 /// [`CidStore`](blocks::CidStore). [`BlockNode`](blocks::BlockNode) then adds `put`, `get` and the other block calls to
 /// every member. Implement [`StateLogic`](blocks::StateLogic) for names that change together with the blocks.
 #[cfg(feature = "blocks")]
 pub mod blocks {
     pub use blockraft_flatfs::Flatfs;
     pub use blockraft_raft_blocks::*;
+    pub use blockraft_table_lsm::{LsmOptions, LsmTable};
     pub use blockraft_table_redb::RedbTable;
 
-    /// A block store on append-only segment files, for many small blocks. It needs the feature `rocksdb`.
-    #[cfg(feature = "rocksdb")]
+    pub use crate::durable::app::{MemberLogic, NoLogic, PendingApp};
+    pub use crate::durable::default_store::DefaultStore;
+
+    /// A block store on append-only segment files, which [`DurableMember`](crate::DurableMember) uses by default.
     pub mod segment {
         pub use blockraft_blocks_segment::{OpenError, Options, SegmentStore};
     }

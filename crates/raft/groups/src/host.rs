@@ -138,6 +138,16 @@ impl Host {
         .await
     }
 
+    /// As [`group`](Self::group), for the member that this host stores; `None` if it has none. Stores nothing.
+    #[doc(hidden)]
+    pub async fn stored_group(&self, name: &str) -> Result<Option<Group>, Error> {
+        self.with_claim(name, |claim| {
+            let stored = claim.host.registry.find(&claim.group)?;
+            Ok(stored.map(|(member, directory)| Group { claim, member, directory, has_metrics: false }))
+        })
+        .await
+    }
+
     /// Returns the names of the stored groups, each with its member's id. Use it to start them again after a restart.
     ///
     /// A stored member that has never joined or bootstrapped its group, such as after a failed restore, isn't listed.

@@ -84,6 +84,15 @@ impl GroupRegistry {
         stored.filter(|(group, id)| !lacks_group(&self.path(group, MEMBER, *id))).collect()
     }
 
+    /// Returns the id and the directory of the group's stored member. Fails if its last member was deleted.
+    pub(crate) fn find(&self, group: &str) -> Result<Option<(NodeId, PathBuf)>, Error> {
+        match self.record(group) {
+            GroupRecord { stored: Some(id), .. } => Ok(Some((id, self.path(group, MEMBER, id)))),
+            GroupRecord { deleted: Some(deleted), .. } => Err(Error::Deleted { group: group.to_owned(), deleted }),
+            GroupRecord { .. } => Ok(None),
+        }
+    }
+
     /// Returns the directory of a member, and creates it if the member is new. The caller must hold the group's
     /// exclusive lock.
     pub(crate) fn add(&self, group: &str, id: NodeId) -> Result<PathBuf, Error> {

@@ -251,6 +251,24 @@ impl<A: App> Builder<A> {
         self
     }
 
+    /// Replaces the application and keeps all options, for a caller that collects them before it opens the application.
+    #[doc(hidden)]
+    pub fn with_app<B: App>(self, app: B) -> Builder<B> {
+        Builder {
+            id: self.id,
+            app,
+            members: self.members,
+            config: self.config,
+            priority: self.priority,
+            protocol: self.protocol,
+            origin: self.origin,
+            type_check: self.type_check,
+            accepted_changes: self.accepted_changes,
+            storage: self.storage,
+            transport: self.transport,
+        }
+    }
+
     /// Loads the stored state, and starts the member as a task of the current runtime.
     ///
     /// A member on an empty storage finds its group afterwards, and requests wait meanwhile. A single node on disk
@@ -298,6 +316,7 @@ impl<A: App> Builder<A> {
         let (in_use, directory_is_free) = oneshot::channel();
         origin.lists_only_itself = listed.len() == 1;
         let has_backup = origin.backup.is_some();
+        let may_bootstrap = origin.bootstraps != Some(false);
         let schema = Arc::new(MemberTypeSchema::new(&app, type_check, accepted_changes));
         let opened = storage.open(app, new, origin, Arc::clone(&schema), limits, in_use).await?;
         let own = Peer { node: id, incarnation: opened.identity.incarnation, boot: BootNonce(rng.random()) };
@@ -322,6 +341,7 @@ impl<A: App> Builder<A> {
                     protocol,
                     own,
                     listed,
+                    may_bootstrap,
                     config,
                     priority,
                     shared,

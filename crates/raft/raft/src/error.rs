@@ -84,7 +84,9 @@ impl ErrorKind {
 
     /// Creates an error whose text is `what`, followed by `cause` and its sources. If `self` is
     /// [`Failed`](Self::Failed), the kind is derived [from the causes](Self::of_causes) instead.
-    pub(crate) fn because(self, what: impl fmt::Display, cause: &(dyn StdError + 'static)) -> Error {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn because(self, what: impl fmt::Display, cause: &(dyn StdError + 'static)) -> Error {
         let kind = if self == Self::Failed { Self::of_causes(cause) } else { self };
         let causes = core::iter::successors(Some(cause), |cause| (*cause).source());
         kind.saying(causes.fold(what.to_string(), |text, cause| format!("{text}: {cause}")))
@@ -145,7 +147,7 @@ impl StdError for Error {}
 
 /// Returns a function for `map_err` that prefixes an error with `what`, and derives [its kind](ErrorKind::of_causes)
 /// from its causes.
-pub(crate) fn failed<E: StdError + 'static>(what: impl fmt::Display) -> impl FnOnce(E) -> Error {
+pub fn failed<E: StdError + 'static>(what: impl fmt::Display) -> impl FnOnce(E) -> Error {
     move |cause| ErrorKind::Failed.because(what, &cause)
 }
 
@@ -171,7 +173,8 @@ pub(crate) fn removed() -> Error {
 }
 
 /// Creates an [`ErrorKind::DataLost`] error about the storage at `location`, with advice on how to replace the member.
-pub(crate) fn lost(location: impl fmt::Display, what: impl fmt::Display) -> Error {
+#[must_use]
+pub fn lost(location: impl fmt::Display, what: impl fmt::Display) -> Error {
     ErrorKind::DataLost.saying(format_args!("{location}: {what}; {REPLACE}"))
 }
 

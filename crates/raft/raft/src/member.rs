@@ -65,6 +65,8 @@ use crate::{bulk_lane, committed};
 pub(crate) struct MemberContext<A: App> {
     pub(crate) own: Peer,
     pub(crate) listed: BTreeMap<NodeId, PeerAddress>,
+    /// Whether the options would let this member bootstrap a group if its storage were empty.
+    pub(crate) may_bootstrap: bool,
     pub(crate) config: DriverConfig,
     pub(crate) priority: i32,
     pub(crate) protocol: u32,
@@ -111,7 +113,7 @@ impl<A: App> MemberContext<A> {
         let undone = opened.undone.clone();
         let StorageWithGroup { replica, log, log_state, active_membership, marks } =
             self.blocking(move || opened.join(first, version, observer)).await??;
-        if self.listed.len() == 1 && active_membership.members().count() > 1 {
+        if self.may_bootstrap && self.listed.len() == 1 && active_membership.members().count() > 1 {
             warn!(node = self.own.node.0, "list_names_no_other_member");
         }
         set_addresses(self.own.node, &active_membership, self.transport.as_ref(), &self.listed_ids());

@@ -8,7 +8,11 @@ use blockraft_types::membership::MEMBERS_MAX;
 
 use crate::error::{Error, ErrorKind};
 
-pub(crate) fn parse(list: &str) -> Result<BTreeMap<NodeId, PeerAddress>, Error> {
+/// Returns the address of each member in `list`.
+///
+/// # Errors
+/// [`ErrorKind::Invalid`].
+pub fn parse(list: &str) -> Result<BTreeMap<NodeId, PeerAddress>, Error> {
     let invalid = |what: String| ErrorKind::Invalid.saying(format_args!("the list of members {what}"));
     let list = list.split('=').map(str::trim).collect::<Vec<_>>().join("=");
     // Treat a byte order mark as a separator: the list may come from a file, and `fs::read_to_string` doesn't strip

@@ -40,7 +40,7 @@ impl StorageDirectory {
     }
 
     pub(crate) fn log_path(&self) -> PathBuf {
-        self.path.join("log")
+        self.path.join(LOG)
     }
 }
 
@@ -93,7 +93,11 @@ pub(crate) fn data_containing(path: &Path) -> io::Result<Option<PathBuf>> {
     Ok(parent.ancestors().find(is_of_member).map(Path::to_owned))
 }
 
-const LOCK: &str = "lock";
+/// The file that a running member keeps locked.
+pub const LOCK: &str = "lock";
+
+/// The name of the log in a member's directory.
+pub const LOG: &str = "log";
 
 /// The file that reserves disk space. A member that starts on a full volume deletes it to free that space.
 const RESERVE: &str = "reserve";

@@ -11,7 +11,15 @@ use crate::storage::identity::StoredMemberIdentity;
 /// can't be read. This call blocks.
 #[must_use]
 pub fn has_never_joined(directory: &Path) -> bool {
-    read_identity(directory).is_ok_and(|identity| identity.genesis.is_none())
+    matches!(has_group(directory), Ok(false))
+}
+
+/// Whether the member in `directory` has bootstrapped or joined a group. This call blocks.
+///
+/// # Errors
+/// `NotFound` if its identity file is missing, `InvalidData` if that is damaged, or else the error of the file system.
+pub fn has_group(directory: &Path) -> io::Result<bool> {
+    Ok(read_identity(directory)?.genesis.is_some())
 }
 
 fn read_identity(directory: &Path) -> io::Result<StoredMemberIdentity> {
