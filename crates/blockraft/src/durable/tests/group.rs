@@ -72,7 +72,7 @@ impl TestGroup {
 pub(super) fn patient(member: DurableMember) -> DurableMember {
     let mut config = RaftConfig::default();
     config.request_timeout = TEST_TIMEOUT;
-    member.configure(|builder| builder.config(config))
+    member.configure(move |builder| builder.config(config))
 }
 
 /// Creates a group of one, and skips its wait for former peers.
