@@ -181,4 +181,6 @@ pub use command::Command;
 pub use error::BlockError;
 pub use holds::BlockHolders;
 pub use state::calls::StateNode;
+#[doc(hidden)]
+pub use state::hashed::HashedBlock;
 pub use state::{AttachedBlock, BlocksWithState, State, StateCommand, StateLogic, StateReply, Transaction};

@@ -3,6 +3,7 @@
 pub(crate) mod calls;
 mod command;
 pub(crate) mod dry_run;
+pub(crate) mod hashed;
 mod transaction;
 
 use core::fmt;

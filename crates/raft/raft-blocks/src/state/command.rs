@@ -17,6 +17,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use crate::cid_command::CidCommand;
 use crate::error::{BlockError, verified_put};
 use crate::key::Raw;
+use crate::state::hashed::HashedBlock;
 
 /// A command `C` of a [`StateLogic`](crate::StateLogic) with its attached blocks, or a [`CidCommand`].
 ///
@@ -54,6 +55,14 @@ impl<C, S: CidStore> StateCommand<C, S> {
     ) -> Result<Self, BlockError> {
         let blocks = blocks.into_iter().map(verified_put).collect::<Result<_, _>>()?;
         Ok(Self(Content::Own(Own { command, blocks })))
+    }
+
+    /// As [`with_blocks`](Self::with_blocks), without hashing the blocks again.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_hashed_blocks(command: C, blocks: &[HashedBlock]) -> Self {
+        let puts = blocks.iter().map(|block| CidCommand::verified_put(*block.cid(), block.bytes().clone()));
+        Self(Content::Own(Own { command, blocks: puts.collect() }))
     }
 
     pub(super) fn block_commands(&self) -> &[CidCommand<S>] {

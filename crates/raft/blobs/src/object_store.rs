@@ -1,0 +1,1 @@
+//! `object_store::ObjectStore` for [`Blobs`](crate::Blobs).
