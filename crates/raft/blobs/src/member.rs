@@ -32,7 +32,7 @@ impl dyn BlobMember {
     }
 }
 
-type ErasedRead = Box<dyn FnOnce(&dyn BlobView) -> Box<dyn Any + Send> + Send>;
+pub(crate) type ErasedRead = Box<dyn FnOnce(&dyn BlobView) -> Box<dyn Any + Send> + Send>;
 
 #[derive(Clone, Copy)]
 pub(crate) enum ReadKind {

@@ -1,4 +1,14 @@
-//! Tests of whole groups, in virtual time.
+//! Tests of the logic, and of whole groups in virtual time.
+
+mod audit;
+mod calls;
+mod formats;
+mod group;
+mod history;
+mod lifetimes;
+mod logic;
+mod operations;
+mod simulation;
 
 use core::cell::Cell;
 
