@@ -25,7 +25,7 @@ use crate::trust::TrustSource;
 /// each start. Certificates are valid from 1970 to 9999, so clocks don't matter and nothing has to be renewed.
 ///
 /// The holder of the secret can pose as any member, so each cluster needs its own. Members with different secrets don't
-/// connect, and warn with `refused_connection`: to change the secret, restart all members with the new one.
+/// connect, and warn with `refused_connection`: change the secret with [`also_accept`](Self::also_accept).
 ///
 /// The transport serves no clients. If its socket fails, [`receive`](Transport::receive) ends.
 ///
@@ -35,7 +35,8 @@ use crate::trust::TrustSource;
 /// ```
 #[derive(Clone)]
 pub struct Quic {
-    secret: Prk,
+    secret: SharedSecret,
+    also_accepted: Vec<SharedSecret>,
     listen: Option<SocketAddr>,
 }
 
@@ -56,12 +57,34 @@ impl Quic {
     ///
     /// [`SecretTooShortError`]: fewer than 32 bytes are left.
     pub fn from_secret(secret: impl AsRef<[u8]>) -> Result<Self, SecretTooShortError> {
-        let secret = secret.as_ref();
-        let secret = str::from_utf8(secret).map_or(secret, |text| value::clean(text).as_bytes());
-        if secret.len() < SECRET_BYTES_MIN {
-            return Err(SecretTooShortError { bytes: secret.len() });
-        }
-        Ok(Self { secret: Salt::new(HKDF_SHA256, SALT).extract(secret), listen: None })
+        Ok(Self { secret: SharedSecret::new(secret.as_ref())?, also_accepted: Vec::new(), listen: None })
+    }
+
+    /// Also accepts peers that use `secret`. The member's own certificate still comes from the secret of
+    /// [`from_secret`](Self::from_secret), and two members connect if each accepts the other's.
+    ///
+    /// To change the secret without an outage, restart the members one at a time, in three rounds. Finish each round on all
+    /// members before you begin the next:
+    ///
+    /// ```no_run
+    /// # use blockraft_transport_quic::Quic;
+    /// let old = std::fs::read("old.secret")?;
+    /// let new = std::fs::read("new.secret")?;
+    /// let first_round = Quic::from_secret(&old)?.also_accept(&new)?;
+    /// let second_round = Quic::from_secret(&new)?.also_accept(&old)?;
+    /// let third_round = Quic::from_secret(&new)?;
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    ///
+    /// The holder of any accepted secret can pose as any member, so `secret` must be as random and as private as the
+    /// member's own. Each call adds a secret.
+    ///
+    /// # Errors
+    ///
+    /// As [`from_secret`](Self::from_secret).
+    pub fn also_accept(mut self, secret: impl AsRef<[u8]>) -> Result<Self, SecretTooShortError> {
+        self.also_accepted.push(SharedSecret::new(secret.as_ref())?);
+        Ok(self)
     }
 
     /// Listens on `address`, as needed behind NAT; port 0 means the port of the member's address.
@@ -76,7 +99,8 @@ impl Quic {
 
     pub(crate) fn bind(&self, binding: &Binding) -> io::Result<QuicTransport> {
         let config = self.config(binding).map_err(io::Error::other)?;
-        match QuicTransport::bind_trusting(config, TrustSource::SharedSecret) {
+        let others = self.also_accepted.iter().map(SharedSecret::cluster).collect();
+        match QuicTransport::bind_trusting(config, TrustSource::SharedSecret, others) {
             Ok((transport, _no_clients)) => Ok(transport),
             Err(BindError::Listen { listen, source }) => {
                 let advice = match source.kind() {
@@ -93,31 +117,30 @@ impl Quic {
 
     pub(crate) fn config(&self, binding: &Binding) -> Result<QuicConfig, IssueCertificateError> {
         let Peer { node, incarnation, boot } = binding.peer();
-        let cluster = ClusterId::from_bytes(self.derive(&[b"cluster"]));
+        let cluster = self.secret.cluster();
         let subject = Subject::Node { cluster, node, incarnation };
+        let mut credentials = Authority::issue_from_seed(&self.secret.authority_seed(), &subject)?;
+        for other in &self.also_accepted {
+            credentials.authority_pem +=
+                Authority::from_seed(other.cluster(), &other.authority_seed())?.certificate_pem();
+        }
         Ok(QuicConfig {
             listen: address_to_bind(listening_for(&resolve_localhost(binding.address().clone())), self.listen),
-            credentials: Authority::issue_from_seed(&self.derive(&[b"authority"]), &subject)?,
+            credentials,
             cluster,
             node,
             incarnation,
             boot,
             // Derive a separate key for each member. With a shared key, an unauthenticated peer could obtain from one
-            // member the token that resets another member's connection.
-            reset_key: ResetKey::from_bytes(self.derive(&[b"reset", &node.0.to_be_bytes()])),
+            // member the token that resets another member's connection. After a restart with another secret, the
+            // member can't reset its old connections, but its own dials replace them.
+            reset_key: ResetKey::from_bytes(self.secret.derive(&[b"reset", &node.0.to_be_bytes()])),
             // The transport's own handshake (the Hello) offers only version 1, in every release. `RaftNode` negotiates
             // its protocol version separately, once connected.
             wire_versions: 1..=1,
             policy: binding.policy(),
             limits: QuicLimits::default(),
         })
-    }
-
-    fn derive<const BYTES: usize>(&self, label: &[&[u8]]) -> [u8; BYTES] {
-        let mut bytes = [0; BYTES];
-        let filled = self.secret.expand(label, SecretLength(BYTES)).and_then(|key| key.fill(&mut bytes));
-        filled.expect("HKDF gives up to 255 digests, and our keys take at most two");
-        bytes
     }
 }
 
@@ -137,6 +160,35 @@ impl fmt::Debug for Quic {
 impl fmt::Debug for SecretTooShortError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
+    }
+}
+
+/// The key that HKDF has extracted from a secret.
+#[derive(Clone)]
+struct SharedSecret(Prk);
+
+impl SharedSecret {
+    fn new(secret: &[u8]) -> Result<Self, SecretTooShortError> {
+        let secret = str::from_utf8(secret).map_or(secret, |text| value::clean(text).as_bytes());
+        if secret.len() < SECRET_BYTES_MIN {
+            return Err(SecretTooShortError { bytes: secret.len() });
+        }
+        Ok(Self(Salt::new(HKDF_SHA256, SALT).extract(secret)))
+    }
+
+    fn cluster(&self) -> ClusterId {
+        ClusterId::from_bytes(self.derive(&[b"cluster"]))
+    }
+
+    fn authority_seed(&self) -> [u8; 32] {
+        self.derive(&[b"authority"])
+    }
+
+    fn derive<const BYTES: usize>(&self, label: &[&[u8]]) -> [u8; BYTES] {
+        let mut bytes = [0; BYTES];
+        let filled = self.0.expand(label, SecretLength(BYTES)).and_then(|key| key.fill(&mut bytes));
+        filled.expect("HKDF gives up to 255 digests, and our keys take at most two");
+        bytes
     }
 }
 

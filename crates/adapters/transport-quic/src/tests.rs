@@ -12,4 +12,5 @@ mod renewal;
 mod revoked_keys;
 mod round_trips;
 mod secret;
+mod secret_rotation;
 mod succession;

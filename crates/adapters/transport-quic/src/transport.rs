@@ -41,7 +41,7 @@ use crate::socket::PortReleaseSignal;
 use crate::subject::Subject;
 use crate::tasks::TransportTasks;
 use crate::tls;
-use crate::trust::TrustSource;
+use crate::trust::{AcceptedClusters, TrustSource};
 
 /// Configuration of a [`QuicTransport`].
 #[derive(Clone, Debug)]
@@ -124,13 +124,19 @@ impl QuicTransport {
     ///
     /// [`BindError`].
     pub fn bind(config: QuicConfig) -> Result<(Self, ClientListener), BindError> {
-        Self::bind_trusting(config, TrustSource::Issued)
+        Self::bind_trusting(config, TrustSource::Issued, Vec::new())
     }
 
-    pub(crate) fn bind_trusting(config: QuicConfig, trust: TrustSource) -> Result<(Self, ClientListener), BindError> {
+    /// As [`bind`](Self::bind), and also accepts nodes of the clusters `others`, whose CAs must be in the credentials.
+    pub(crate) fn bind_trusting(
+        config: QuicConfig,
+        trust: TrustSource,
+        others: Vec<ClusterId>,
+    ) -> Result<(Self, ClientListener), BindError> {
         let QuicConfig { listen, credentials, cluster, node, incarnation, boot, limits, .. } = config;
+        let clusters = AcceptedClusters { own: cluster, others };
         let TlsConfigs { server, control, bulk } =
-            TlsConfigs::of_node(&credentials, cluster, (node, incarnation), trust, &limits)?;
+            TlsConfigs::of_node(&credentials, &clusters, (node, incarnation), trust, &limits)?;
         let (endpoint, released) = endpoint::endpoint(listen, &config.reset_key, Some(server), &limits)
             .map_err(|source| BindError::Listen { listen, source })?;
         let local = endpoint.local_addr().map_err(|source| BindError::Listen { listen, source })?;
@@ -139,7 +145,7 @@ impl QuicTransport {
         let (admissions, clients) = ClientAdmissionControl::new(cluster, &limits, revoked_keys.clone());
         let shared = Arc::new(SharedTransportState {
             identity: LocalIdentity {
-                cluster,
+                clusters,
                 peer,
                 wire_versions: config.wire_versions,
                 policy: config.policy,
@@ -178,9 +184,9 @@ impl QuicTransport {
     /// [`BindError::Credentials`]: the credentials are another node's, or unreadable; the old credentials stay.
     pub fn renew(&self, credentials: &Credentials) -> Result<(), BindError> {
         let shared = &self.shared;
-        let LocalIdentity { cluster, peer, .. } = &shared.identity;
+        let LocalIdentity { clusters, peer, .. } = &shared.identity;
         let tls =
-            TlsConfigs::of_node(credentials, *cluster, (peer.node, peer.incarnation), shared.trust, &shared.limits)?;
+            TlsConfigs::of_node(credentials, clusters, (peer.node, peer.incarnation), shared.trust, &shared.limits)?;
         let TlsConfigs { server, control, bulk } = tls;
         *shared.dials.lock() = DialConfigs { control, bulk };
         *shared.certificate_ends.lock() = credentials.ends();
@@ -579,13 +585,13 @@ enum TlsError {
 impl TlsConfigs {
     fn of_node(
         credentials: &Credentials,
-        cluster: ClusterId,
+        clusters: &AcceptedClusters,
         (node, incarnation): (NodeId, Incarnation),
         trust: TrustSource,
         limits: &QuicLimits,
     ) -> Result<Self, BindError> {
-        Self::new(credentials, Subject::Node { cluster, node, incarnation }, trust, limits).map_err(|error| match error
-        {
+        let subject = Subject::Node { cluster: clusters.own, node, incarnation };
+        Self::new(credentials, subject, clusters, trust, limits).map_err(|error| match error {
             TlsError::Credentials(source) => BindError::Credentials { node, source },
             TlsError::Quic(source) => BindError::Quic(source),
         })
@@ -594,13 +600,13 @@ impl TlsConfigs {
     fn new(
         credentials: &Credentials,
         subject: Subject,
+        clusters: &AcceptedClusters,
         trust: TrustSource,
         limits: &QuicLimits,
     ) -> Result<Self, TlsError> {
-        let cluster = subject.cluster();
         credentials.check_subject(subject)?;
-        let client = tls::config::client(credentials, cluster, tls::config::PEER_ALPN)?;
-        let mut server = tls::config::server(credentials, cluster)?;
+        let client = tls::config::client(credentials, clusters.clone(), tls::config::PEER_ALPN)?;
+        let mut server = tls::config::server(credentials, clusters.clone())?;
         if trust == TrustSource::SharedSecret {
             // A transport with a shared secret serves no clients, so offer only the peer protocol in ALPN. A client is
             // then refused at its first TLS message, before any signature is computed.

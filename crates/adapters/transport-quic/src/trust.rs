@@ -1,5 +1,6 @@
 //! Where a cluster's certificates come from (a CA or a shared secret), and the causes of failed TLS handshakes.
 
+use blockraft_types::ClusterId;
 use quinn::{ConnectionError, TransportErrorCode};
 
 /// Where the certificates of a cluster come from.
@@ -16,7 +17,27 @@ impl TrustSource {
     /// Returns the warning to log if `error` shows that the two ends have different shared secrets.
     pub(crate) fn other_secret(self, error: &ConnectionError) -> Option<&'static str> {
         let differs = self == Self::SharedSecret && HandshakeFailure::of(error) == Some(HandshakeFailure::Untrusted);
-        differs.then_some("the peer uses a different shared secret: give all members the same one")
+        differs.then_some("the peer uses a different shared secret: give all members the same one, and change it with `Quic::also_accept`")
+    }
+}
+
+/// The clusters that a peer's certificate may name: the node's own, and those of any further shared secrets, since the
+/// cluster id is derived from the secret.
+#[derive(Clone, Debug)]
+pub(crate) struct AcceptedClusters {
+    pub(crate) own: ClusterId,
+    pub(crate) others: Vec<ClusterId>,
+}
+
+impl AcceptedClusters {
+    pub(crate) fn contains(&self, cluster: ClusterId) -> bool {
+        cluster == self.own || self.others.contains(&cluster)
+    }
+}
+
+impl From<ClusterId> for AcceptedClusters {
+    fn from(own: ClusterId) -> Self {
+        Self { own, others: Vec::new() }
     }
 }
 

@@ -9,7 +9,7 @@ use core::ops::RangeInclusive;
 use std::sync::Arc;
 
 use blockraft_transport::{IdentityRefusal, Peer};
-use blockraft_types::{ClusterId, NodeId};
+use blockraft_types::NodeId;
 use quinn::{ConnectError, Connection, ConnectionError, RecvStream, SendStream, WriteError};
 use rustls_pki_types::CertificateDer;
 use thiserror::Error;
@@ -19,11 +19,12 @@ use crate::policy::IdentityPolicy;
 use crate::refusal::ConnectionCloseReason;
 use crate::revoked_keys::{KeyFingerprint, RevokedKeys};
 use crate::subject::Subject;
+use crate::trust::AcceptedClusters;
 
 /// The node's own identity, versions and policy.
 #[derive(Clone, Debug)]
 pub(crate) struct LocalIdentity {
-    pub(crate) cluster: ClusterId,
+    pub(crate) clusters: AcceptedClusters,
     pub(crate) peer: Peer,
     pub(crate) wire_versions: RangeInclusive<u16>,
     pub(crate) policy: Arc<dyn IdentityPolicy>,
@@ -121,7 +122,7 @@ impl LocalIdentity {
         lane: ConnectionLane,
         dial: u64,
     ) -> Result<(), ConnectionCloseReason> {
-        let hello = Hello::new(self.cluster, self.peer, lane, dial, &self.wire_versions).encode();
+        let hello = Hello::new(self.clusters.own, self.peer, lane, dial, &self.wire_versions).encode();
         let length = u16::try_from(hello.len()).expect("a hello is far shorter than 64 KiB").to_be_bytes();
         // Maps a failure to send the Hello to a close reason. Such a failure is often harmless: a dialler that already
         // has another connection to this node closes this one, or drops the stream just before closing.
@@ -177,7 +178,7 @@ impl LocalIdentity {
     fn report_peer_refusal(&self, connection: &Connection, refusal: Option<ConnectionCloseReason>) {
         if let Some(reason) = refusal.and_then(ConnectionCloseReason::identity)
             && let Ok(Subject::Node { cluster, node, incarnation }) = subject(connection)
-            && cluster == self.cluster
+            && self.clusters.contains(cluster)
             && key(connection).is_ok_and(|key| self.revoked_keys.check(&key).is_ok())
             && (reason != IdentityRefusal::Removed || self.policy.heeds_removal_by(node, incarnation))
         {

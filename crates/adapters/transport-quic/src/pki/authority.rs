@@ -86,16 +86,19 @@ impl Authority {
         Self::with_key(cluster, key, validity)
     }
 
-    /// Issues credentials that never expire, signed by an authority whose key is derived from `seed`.
+    /// Makes an authority that never expires, and whose key is derived from `seed`.
     ///
-    /// The authority's key is always Ed25519: all members must derive the same key, whatever their release, and ring makes
-    /// no other type from a seed.
-    pub(crate) fn issue_from_seed(seed: &[u8; 32], subject: &Subject) -> Result<Credentials, IssueCertificateError> {
-        let cluster = subject.cluster();
+    /// The key is always Ed25519: all members must derive the same key, whatever their release, and ring makes no other
+    /// type from a seed.
+    pub(crate) fn from_seed(cluster: ClusterId, seed: &[u8; 32]) -> Result<Self, IssueCertificateError> {
         let key = KeyPair::from_pkcs8_der_and_sign_algo(&[ED25519_PKCS8_HEAD, seed].concat().into(), &PKCS_ED25519);
         let key = key.map_err(|source| IssueCertificateError::Certificate { cluster, source })?;
-        let always = CertificateValidity { from: UNIX_EPOCH, until: UNIX_EPOCH + END_MAX };
-        Self::with_key(cluster, key, always)?.issue_for(subject, always)
+        Self::with_key(cluster, key, always())
+    }
+
+    /// Issues credentials that never expire, signed by the authority [of `seed`](Self::from_seed).
+    pub(crate) fn issue_from_seed(seed: &[u8; 32], subject: &Subject) -> Result<Credentials, IssueCertificateError> {
+        Self::from_seed(subject.cluster(), seed)?.issue_for(subject, always())
     }
 
     pub(crate) fn with_key(
@@ -298,6 +301,10 @@ impl core::fmt::Debug for Authority {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
         f.debug_struct("Authority").field("cluster", &self.cluster).finish_non_exhaustive()
     }
+}
+
+fn always() -> CertificateValidity {
+    CertificateValidity { from: UNIX_EPOCH, until: UNIX_EPOCH + END_MAX }
 }
 
 /// The authority's certificate parameters, which are the same at every start. Issuing needs only the authority's name,

@@ -70,13 +70,13 @@ fn member_of_0_7_0(credentials: &Credentials) -> (ClientConfig, ServerConfig) {
     trusted.add_parsable_certificates(authorities);
     let authorities = Arc::new(trusted);
 
-    let verifier = MemberVerifier::new(CLUSTER, Arc::clone(&authorities), Arc::clone(&provider)).unwrap();
+    let verifier = MemberVerifier::new(CLUSTER.into(), Arc::clone(&authorities), Arc::clone(&provider)).unwrap();
     let server = ServerConfig::builder_with_provider(Arc::clone(&provider)).with_protocol_versions(&[&TLS13]).unwrap();
     let server = server.with_client_cert_verifier(Arc::new(verifier));
     let mut server = server.with_single_cert(certificates.clone(), key.clone_key()).unwrap();
     server.alpn_protocols = vec![PEER_ALPN.to_vec()];
 
-    let verifier = NodeVerifier { cluster: CLUSTER, authorities, provider: Arc::clone(&provider) };
+    let verifier = NodeVerifier { clusters: CLUSTER.into(), authorities, provider: Arc::clone(&provider) };
     let client = ClientConfig::builder_with_provider(provider).with_protocol_versions(&[&TLS13]).unwrap();
     let client = client.dangerous().with_custom_certificate_verifier(Arc::new(verifier));
     let mut client = client.with_client_auth_cert(certificates, key).unwrap();

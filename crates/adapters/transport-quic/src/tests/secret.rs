@@ -24,11 +24,11 @@ fn quic() -> Quic {
     Quic::from_secret(SECRET).unwrap()
 }
 
-fn binding(id: u64) -> Binding {
+pub(super) fn binding(id: u64) -> Binding {
     Binding::new(peer(id, 1), loopback().into(), Arc::new(AdmitAll))
 }
 
-async fn refuses(transport: &QuicTransport, refusal: ConnectionCloseReason) {
+pub(super) async fn refuses(transport: &QuicTransport, refusal: ConnectionCloseReason) {
     let noted = async {
         while !transport.refusals().contains_key(&refusal) {
             tokio::task::yield_now().await;
@@ -55,9 +55,13 @@ async fn only_members_with_the_same_secret_connect() {
 fn a_short_secret_is_refused_and_none_is_printed() {
     let refusal = Quic::from_secret(format!("{}\n", "a".repeat(31))).unwrap_err();
     assert!(format!("{refusal:?}").contains("openssl rand -hex 32"));
+    assert_eq!(quic().also_accept("a".repeat(31)).unwrap_err(), refusal);
     let mut binary = [0xff; 32];
     binary[0] = b' ';
-    assert_eq!(format!("{:?}", Quic::from_secret(binary).unwrap()), "Quic { listen: None, .. }");
+    assert_eq!(
+        format!("{:?}", Quic::from_secret(binary).unwrap().also_accept(SECRET).unwrap()),
+        "Quic { listen: None, .. }"
+    );
 }
 
 #[test]

@@ -5,7 +5,6 @@
 
 use std::sync::Arc;
 
-use blockraft_types::ClusterId;
 use rustls::client::Resumption;
 use rustls::server::NoServerSessionStorage;
 use rustls::version::TLS13;
@@ -15,6 +14,7 @@ use rustls_pki_types::CertificateDer;
 use crate::pki::credentials::{Credentials, CredentialsError, ParsedCredentials};
 use crate::provider::provider;
 use crate::tls::verifier::{MemberVerifier, NodeVerifier};
+use crate::trust::AcceptedClusters;
 
 /// The ALPN protocol name for connections between nodes.
 pub const PEER_ALPN: &[u8] = b"blockraft-peer/1";
@@ -24,10 +24,13 @@ pub const CLIENT_ALPN: &[u8] = b"blockraft-client/1";
 
 /// Builds the TLS server configuration, which accepts both the peer and the client protocol. Whether a certificate's
 /// role fits the chosen protocol is checked after the handshake.
-pub(crate) fn server(credentials: &Credentials, cluster: ClusterId) -> Result<ServerConfig, CredentialsError> {
+pub(crate) fn server(
+    credentials: &Credentials,
+    clusters: impl Into<AcceptedClusters>,
+) -> Result<ServerConfig, CredentialsError> {
     let ParsedCredentials { certificates, key, authorities } = credentials.parse()?;
     let provider = provider();
-    let verifier = MemberVerifier::new(cluster, trusting(authorities)?, Arc::clone(&provider))?;
+    let verifier = MemberVerifier::new(clusters.into(), trusting(authorities)?, Arc::clone(&provider))?;
     let mut config = ServerConfig::builder_with_provider(provider)
         .with_protocol_versions(VERSIONS)?
         .with_client_cert_verifier(Arc::new(verifier))
@@ -42,12 +45,16 @@ pub(crate) fn server(credentials: &Credentials, cluster: ClusterId) -> Result<Se
 /// Builds the TLS client configuration for dialling with the ALPN name `protocol`.
 pub(crate) fn client(
     credentials: &Credentials,
-    cluster: ClusterId,
+    clusters: impl Into<AcceptedClusters>,
     protocol: &[u8],
 ) -> Result<ClientConfig, CredentialsError> {
     let ParsedCredentials { certificates, key, authorities } = credentials.parse()?;
     let provider = provider();
-    let verifier = NodeVerifier { cluster, authorities: trusting(authorities)?, provider: Arc::clone(&provider) };
+    let verifier = NodeVerifier {
+        clusters: clusters.into(),
+        authorities: trusting(authorities)?,
+        provider: Arc::clone(&provider),
+    };
     let mut config = ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(VERSIONS)?
         .dangerous()

@@ -1,13 +1,12 @@
 //! Verification of certificates during the handshake.
 //!
-//! A certificate must be signed by an authority of the cluster, valid now, and have exactly one name, of the same
+//! A certificate must be signed by an authority of the cluster, valid now, and have exactly one name, of an accepted
 //! cluster. rustls' own server verifier refuses a certificate whose only name is a URI, so the name is compared here.
 //! The role of the dialling end, ids and incarnations are compared after the handshake, where a refusal can name the
 //! reason.
 
 use std::sync::Arc;
 
-use blockraft_types::ClusterId;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::verify_server_cert_signed_by_trust_anchor;
 use rustls::crypto::{CryptoProvider, verify_tls13_signature};
@@ -19,11 +18,12 @@ use rustls::{
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 
 use crate::subject::{Subject, SubjectError};
+use crate::trust::AcceptedClusters;
 
 /// Accepts nodes of a cluster as servers.
 #[derive(Debug)]
 pub(crate) struct NodeVerifier {
-    pub(crate) cluster: ClusterId,
+    pub(crate) clusters: AcceptedClusters,
     pub(crate) authorities: Arc<RootCertStore>,
     pub(crate) provider: Arc<CryptoProvider>,
 }
@@ -31,18 +31,18 @@ pub(crate) struct NodeVerifier {
 /// Accepts dialling nodes and clients of a cluster.
 #[derive(Debug)]
 pub(crate) struct MemberVerifier {
-    cluster: ClusterId,
+    clusters: AcceptedClusters,
     chain: Arc<dyn ClientCertVerifier>,
 }
 
 impl MemberVerifier {
     pub(crate) fn new(
-        cluster: ClusterId,
+        clusters: AcceptedClusters,
         authorities: Arc<RootCertStore>,
         provider: Arc<CryptoProvider>,
     ) -> Result<Self, VerifierBuilderError> {
         let chain = WebPkiClientVerifier::builder_with_provider(authorities, provider).build()?;
-        Ok(Self { cluster, chain })
+        Ok(Self { clusters, chain })
     }
 }
 
@@ -58,7 +58,7 @@ impl ServerCertVerifier for NodeVerifier {
         let algorithms = self.provider.signature_verification_algorithms.all;
         let certificate = ParsedCertificate::try_from(end_entity)?;
         verify_server_cert_signed_by_trust_anchor(&certificate, &self.authorities, intermediates, now, algorithms)?;
-        match subject_in(self.cluster, end_entity)? {
+        match subject_in(&self.clusters, end_entity)? {
             Subject::Node { .. } => Ok(ServerCertVerified::assertion()),
             Subject::Client { .. } => Err(CertificateError::InvalidPurpose.into()),
         }
@@ -99,7 +99,7 @@ impl ClientCertVerifier for MemberVerifier {
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
         let verified = self.chain.verify_client_cert(end_entity, intermediates, now)?;
-        subject_in(self.cluster, end_entity)?;
+        subject_in(&self.clusters, end_entity)?;
         Ok(verified)
     }
 
@@ -126,12 +126,12 @@ impl ClientCertVerifier for MemberVerifier {
     }
 }
 
-fn subject_in(cluster: ClusterId, certificate: &CertificateDer<'_>) -> Result<Subject, Error> {
+fn subject_in(clusters: &AcceptedClusters, certificate: &CertificateDer<'_>) -> Result<Subject, Error> {
     let subject = Subject::of_certificate(certificate).map_err(|error| match error {
         SubjectError::Malformed => CertificateError::BadEncoding,
         SubjectError::NotOneName | SubjectError::NotAName { .. } => CertificateError::NotValidForName,
     })?;
-    if subject.cluster() != cluster {
+    if !clusters.contains(subject.cluster()) {
         return Err(CertificateError::NotValidForName.into());
     }
     Ok(subject)
