@@ -39,6 +39,7 @@ mod recovery;
 mod requests;
 mod restores;
 mod retention;
+mod secret_rotation;
 mod service;
 mod services;
 mod slow_links;
