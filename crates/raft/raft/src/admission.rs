@@ -207,7 +207,7 @@ impl WriteAdmissionControl {
     }
 
     /// The median latency of the newest batches, or zero if none was measured lately.
-    fn latency(&self, now: Instant) -> Duration {
+    pub(crate) fn latency(&self, now: Instant) -> Duration {
         let mut latencies = self.latencies;
         latencies.sort_unstable();
         if self.is_moving(now) { latencies[1] } else { Duration::ZERO }
@@ -284,10 +284,17 @@ impl WriteAdmissionControl {
         if !self.is_moving(now) {
             self.latencies = Default::default();
         }
-        self.latencies.rotate_right(1);
-        self.latencies[0] = now.saturating_duration_since(began);
+        // One pause delays all batches in flight, whose responses then arrive together. They count as one measurement, or
+        // the pause would become the median.
+        let latency = now.saturating_duration_since(began);
+        if self.last_response.is_some_and(|last| now.saturating_duration_since(last) < latency.mul_f64(TOGETHER_MAX)) {
+            self.latencies[0] = self.latencies[0].max(latency);
+        } else {
+            self.latencies.rotate_right(1);
+            self.latencies[0] = latency;
+        }
         if self.began_alone.take_if(|alone| *alone == began).is_some() {
-            self.travel = self.latencies[0].saturating_sub(self.last_apply);
+            self.travel = latency.saturating_sub(self.last_apply);
         }
         self.last_response = Some(now);
         self.is_staggering = false;
@@ -398,6 +405,10 @@ const WORK_MARGIN: f64 = LATENCY_MARGIN.midpoint(1.0);
 /// with a longer backlog is slower than the majority, and would compute the replies too late. The value is halfway
 /// between `WINDOW` and `NEEDED_MAX`.
 const OWN_BACKLOG_MAX: f64 = WINDOW.midpoint(NEEDED_MAX);
+
+/// Two responses have arrived together if they are less than this fraction of the latency apart. That is half the
+/// interval at which a distant member starts its batches.
+const TOGETHER_MAX: f64 = 0.5 / BATCHES_MAX as f64;
 
 /// The relative amount by which the measured apply times of equally fast members may differ.
 const COST_NOISE: f64 = 1.0 / 8.0;

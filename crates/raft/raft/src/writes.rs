@@ -455,10 +455,19 @@ impl<R> WriteQueueState<R> {
     }
 
     fn overloaded(&self) -> Error {
+        let backlog = self.admission.backlog();
+        let latency = self.admission.latency(Instant::now());
+        let cause = if backlog < latency / 4 {
+            let latency = latency.as_millis();
+            format!(
+                "recent commands took {latency} ms, although `apply` keeps up now: check for a slow disk or network"
+            )
+        } else {
+            format!("the backlog of `apply` is {} ms", backlog.as_millis())
+        };
         ErrorKind::Unavailable.saying(format_args!(
-            "the group is overloaded, and can't apply the command within the request timeout (the backlog of `apply` is \
-             {} ms, and {} more commands wait at this member): the command had no effect, so repeat it later",
-            self.admission.backlog().as_millis(),
+            "the group is overloaded, and can't apply the command within the request timeout ({cause}; {} more commands \
+             wait at this member): the command had no effect, so repeat it later",
             self.queued.commands
         ))
     }

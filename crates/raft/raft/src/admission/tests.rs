@@ -56,8 +56,8 @@ pub(crate) fn only_a_distant_member_starts_a_third_batch() {
         let began = Instant::now();
         let mut admission = WriteAdmissionControl::new(TIMEOUT);
         admission.applied(apply(10, 1), began);
-        (0..3).for_each(|_| admission.on_response(began, began + latency));
-        admission.window(PendingCommands { batches: 2, sent: 2, bytes: 0, queued: 1 }, began + latency).admits(1)
+        (0..3).for_each(|round| admission.on_response(began + round * latency, began + (round + 1) * latency));
+        admission.window(PendingCommands { batches: 2, sent: 2, bytes: 0, queued: 1 }, began + 3 * latency).admits(1)
     };
     assert!(admits_third(TIMEOUT / 4));
     assert!(!admits_third(TIMEOUT / 100));

@@ -12,8 +12,8 @@ use tokio::sync::oneshot::error::TryRecvError;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use crate::batch::EncodedCallCommands;
-use crate::error::ErrorKind;
+use crate::batch::{BatchId, EncodedCallCommands};
+use crate::error::{Error, ErrorKind};
 use crate::node::RaftNode;
 use crate::observer::MemberMeasurement;
 use crate::storage::delays::StorageWorkKind;
@@ -186,6 +186,62 @@ pub(super) async fn a_follower_backs_off_while_the_log_of_the_leader_is_full() {
     assert_error(&write().await.unwrap_err(), ErrorKind::Unavailable, "max_log_bytes");
     let attempts = (group.traffic.lock().bytes - before) / 100_000;
     assert!((5..25).contains(&attempts), "{attempts} attempts in ten seconds");
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_pause_of_the_application_refuses_nothing_however_many_batches_it_delays() {
+    for milliseconds in [3_000, 4_000, 4_500, 4_900] {
+        let mut group = Group::planned(3);
+        group.config = RaftConfig::default();
+        let pause_begins = Instant::now() + Duration::from_secs(5);
+        let pause = pause_begins..pause_begins + Duration::from_millis(milliseconds);
+        for id in 1..=3 {
+            let pause = pause.clone();
+            let end = move || if pause.contains(&Instant::now()) { pause.end } else { Instant::now() + COST };
+            group.storages.entry(id).or_default().delay_work(move |_| sleep_until(end()));
+        }
+        let group = group.started().await;
+        let clients = (0..48).map(|client| {
+            let node = group[1 + client % 3].clone();
+            let end = pause.end + Duration::from_secs(1);
+            async move {
+                sleep_until(pause_begins - Duration::from_secs(1)).await;
+                while Instant::now() < end {
+                    pass(client).await;
+                    node.append_entry(Command::Ignore(String::new())).await?;
+                }
+                Ok::<_, Error>(())
+            }
+        });
+        let refusal = JoinSet::from_iter(clients).join_all().await.into_iter().find_map(Result::err);
+        assert!(refusal.is_none(), "after a pause of {milliseconds} ms: {refusal:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_refusal_does_not_blame_the_application_for_slow_commits() {
+    let own = Peer { node: NodeId(1), incarnation: Incarnation::from_bytes([1; 16]), boot: BootNonce(1) };
+    let request_timeout = Duration::from_secs(10);
+    let writes = WriteQueue::<()>::new(own, request_timeout);
+    let call = || Box::pin(writes.write(EncodedCallCommands::new(), Instant::now() + request_timeout));
+    for _ in 0..2 {
+        let mut sent = call();
+        assert!(timeout(Duration::ZERO, &mut sent).await.is_err());
+        let sequence = writes.begin(Instant::now(), None).unwrap().sequence;
+        pass(4_000).await;
+        writes.executed(BatchId { node: own.node, boot: own.boot, sequence }, vec![()], Instant::now());
+    }
+    // The first batch takes only some of these calls.
+    let mut calls = Vec::from_iter((0..100).map(|_| call()));
+    for call in &mut calls {
+        assert!(timeout(Duration::ZERO, call).await.is_err());
+    }
+    writes.begin(Instant::now(), None).unwrap();
+    pass(5_000).await;
+    assert!(writes.begin(Instant::now(), None).is_none());
+    let refusal = calls.pop().unwrap().await.unwrap_err();
+    assert_error(&refusal, ErrorKind::Unavailable, "recent commands took 4000 ms");
+    assert_error(&refusal, ErrorKind::Unavailable, "slow disk or network");
 }
 
 const COST: Duration = Duration::from_millis(20);
