@@ -1,6 +1,7 @@
 //! Flushes the store: makes all block files and directory changes durable.
 
 use std::io;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use blockraft_blocks::kubo_layout::sharding::BlockPaths;
 use parking_lot::Mutex;
@@ -17,6 +18,8 @@ pub(crate) struct DirectoryFlusher {
     has_failed: Mutex<bool>,
     /// The files that changed since the last flush. `None` if flushes use `syncfs`, which needs no such list.
     changes: Option<UnflushedChanges>,
+    /// If flushes use `syncfs`, the number of files that changed since the last one began.
+    unsynced_files: AtomicUsize,
 }
 
 impl DirectoryFlusher {
@@ -33,13 +36,13 @@ impl DirectoryFlusher {
             FileSystem::Local => None,
             FileSystem::Other => Some(UnflushedChanges::default()),
         };
-        Self { has_failed: Mutex::new(false), changes }
+        Self { has_failed: Mutex::new(false), changes, unsynced_files: AtomicUsize::new(0) }
     }
 
     pub(crate) fn flush(&self, directory: &FlatfsDirectory) -> io::Result<()> {
         self.sync(|| match &self.changes {
             Some(changes) => changes.sync(directory),
-            None => sync_volume(directory),
+            None => self.sync_counted_files(directory),
         })
     }
 
@@ -59,11 +62,28 @@ impl DirectoryFlusher {
         result
     }
 
+    fn sync_counted_files(&self, directory: &FlatfsDirectory) -> io::Result<()> {
+        self.unsynced_files.store(0, Ordering::Relaxed);
+        sync_volume(directory)
+    }
+
     /// Records a block's file as changed, so that the next flush syncs it.
-    pub(crate) fn note(&self, paths: &BlockPaths) {
+    ///
+    /// Flushes at once if too many files are waiting for `syncfs`. The page cache takes files faster than a disk does,
+    /// so each flush would otherwise be longer than the last, and delay other syncs on the disk, such as the Raft log's.
+    pub(crate) fn note(&self, directory: &FlatfsDirectory, paths: &BlockPaths) -> io::Result<()> {
         if let Some(changes) = &self.changes {
             changes.note(paths);
+            return Ok(());
         }
+        self.unsynced_files.fetch_add(1, Ordering::Relaxed);
+        let is_due = || self.unsynced_files() >= UNSYNCED_FILES_MAX;
+        // Check again under the lock, since another flush may have begun meanwhile.
+        if is_due() { self.sync(|| if is_due() { self.sync_counted_files(directory) } else { Ok(()) }) } else { Ok(()) }
+    }
+
+    pub(crate) fn unsynced_files(&self) -> usize {
+        self.unsynced_files.load(Ordering::Relaxed)
     }
 }
 
@@ -76,3 +96,6 @@ fn sync_volume(directory: &FlatfsDirectory) -> io::Result<()> {
 fn sync_volume(directory: &FlatfsDirectory) -> io::Result<()> {
     UnflushedChanges::default().sync(directory)
 }
+
+/// Twice the number of blocks after which a member flushes, so that puts wait only if its flushes fall behind.
+pub(crate) const UNSYNCED_FILES_MAX: usize = 16_384;

@@ -41,7 +41,7 @@
 //!
 //! # Durability
 //!
-//! Puts and deletes don't sync. After a power cut, a block that wasn't flushed may be absent, or its file may have the
+//! Puts and deletes aren't durable until a flush. After a power cut, a block that wasn't flushed may be absent, or its file may have the
 //! wrong content. An empty file counts as absent, unless its name is the hash of no bytes or uses a hash function that
 //! isn't built in. So does a file that is shorter than its identity CID. Other damage shows only in the hash, which the
 //! store doesn't verify: `has` and `get` report such a file as it is. Another put of the block replaces it.
@@ -50,7 +50,7 @@
 //!
 //! | file system | a flush is |
 //! |---|---|
-//! | ext4, XFS, Btrfs, F2FS or tmpfs on Linux | one `syncfs`. It also waits for all other unsynced data on the volume, and reports write errors only since Linux 5.8. |
+//! | ext4, XFS, Btrfs, F2FS or tmpfs on Linux | one `syncfs`. It also waits for all other unsynced data on the volume, and reports write errors only since Linux 5.8. A put or delete flushes by itself once 16,384 files have changed, which keeps each flush short. |
 //! | any other, such as FUSE, NFS, ZFS, OverlayFS, APFS or NTFS | one `fsync` for each changed file and directory, which the file system must honour. The first flush after an open syncs every block, so its time grows with the store. |
 //!
 //! # After a failed flush

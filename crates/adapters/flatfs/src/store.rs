@@ -89,6 +89,11 @@ impl Flatfs {
         &self.shared.directory
     }
 
+    #[cfg(all(test, target_os = "linux"))]
+    pub(crate) fn unsynced_files(&self) -> usize {
+        self.shared.flusher.unsynced_files()
+    }
+
     #[cfg(test)]
     pub(crate) fn handles(&self) -> usize {
         Arc::strong_count(&self.shared)
@@ -162,8 +167,7 @@ impl Flatfs {
             if !stored.is_suspect || directory.access == AccessMode::ReadOnly {
                 // The file already has the right bytes, but register it for the next flush anyway: a concurrent put may
                 // have just written it without registering it yet.
-                self.shared.flusher.note(paths);
-                return Ok(());
+                return self.shared.flusher.note(directory, paths);
             }
             durability = SyncMode::BeforeRename;
         }
@@ -175,8 +179,7 @@ impl Flatfs {
             }
             written => written?,
         }
-        self.shared.flusher.note(paths);
-        Ok(())
+        self.shared.flusher.note(directory, paths)
     }
 }
 
@@ -220,7 +223,7 @@ impl CidStore for Flatfs {
 
     async fn delete_many(&self, cids: &[Cid]) -> StoreResult<()> {
         let delete = |directory: &FlatfsDirectory, paths: &BlockPaths| {
-            directory.delete(paths).map(|()| self.shared.flusher.note(paths))
+            directory.delete(paths).and_then(|()| self.shared.flusher.note(directory, paths))
         };
         cids.iter().try_for_each(|cid| self.on_file(cid, delete))
     }

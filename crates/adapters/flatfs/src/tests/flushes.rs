@@ -49,6 +49,26 @@ fn a_flush_without_syncfs_visits_the_changed_files_and_its_failure_is_final() {
     assert!(block_on(store.flush()).unwrap_err().to_string().contains("an earlier flush failed"));
 }
 
+#[cfg(target_os = "linux")]
+#[test]
+fn puts_and_deletes_limit_the_files_that_wait_for_syncfs() {
+    use crate::directory::FlatfsDirectory;
+    use crate::flusher::UNSYNCED_FILES_MAX;
+    use crate::store::Flatfs;
+
+    let path = tempfile::tempdir().unwrap();
+    let mut directory = FlatfsDirectory::open(path.path(), AccessMode::ReadWrite).unwrap();
+    directory.file_system = FileSystem::Local;
+    let store = Flatfs::new(directory).with_reserve(0);
+    let absent = raw(b"absent").0;
+    block_on(store.delete_many(&vec![absent; UNSYNCED_FILES_MAX - 2])).unwrap();
+    assert_eq!(store.unsynced_files(), UNSYNCED_FILES_MAX - 2);
+    block_on(store.put_many(&[raw(b"1"), raw(b"2"), raw(b"3")])).unwrap();
+    assert_eq!(store.unsynced_files(), 1);
+    block_on(store.flush()).unwrap();
+    assert_eq!(store.unsynced_files(), 0);
+}
+
 #[test]
 fn the_first_flush_without_syncfs_visits_all_blocks_and_no_foreign_file() {
     let (directory, store) = new_store();
