@@ -112,8 +112,8 @@
 //! Blocks pass through the log, so a block and its CID must fit into [`COMMAND_BYTES_MAX`](blockraft_raft::COMMAND_BYTES_MAX).
 //! A store states its own limits in [`CidStore::check_block`].
 //!
-//! Commands wait while more than 16 MiB or 8,192 pending blocks wait for a slow store. They don't wait for a full one, so that deletes
-//! get through. A member stops if more than 1 GiB is pending, or four times `max_log_bytes` if that is more. The full store of a voter
+//! Commands slow down while more than 16 MiB or 8,192 pending blocks wait for a slow store, and stop at twice that. They don't wait
+//! for a full store, so that deletes get through. A member stops if more than 1 GiB is pending, or four times `max_log_bytes` if that is more. The full store of a voter
 //! stops puts before that, unless a wrapper doesn't forward `external_data`.
 //!
 //! A snapshot has all blocks if its sender or receiver is volatile, or if a wrapper doesn't forward

@@ -25,6 +25,7 @@ use crate::owner::scans::KeySource;
 use crate::owner::view::BlockView;
 use crate::rows::{BufferedRowTable, KeyPage, KeySet};
 use crate::thread_pool::StoreThreads;
+use crate::threads::WorkResult;
 use crate::tracker::facts::Durability;
 
 pub(crate) struct BlockStoreReplica<B: BlockStoreBackend> {
@@ -38,6 +39,8 @@ pub(crate) struct BlockStoreReplica<B: BlockStoreBackend> {
     /// Makes writers wait for their turn, since the tracker starts only one write at a time. It is fair, or a loop over
     /// batches would starve all other writers.
     pub(crate) writes: FairMutex<()>,
+    /// The writes of a backlog that commands have stopped waiting for.
+    pub(crate) backlog_writer: Mutex<Option<WorkResult<()>>>,
     /// Makes flushes wait for their turn. Lock it before `writes`.
     pub(crate) flushing: FairMutex<()>,
     /// Locked after `writes`, while the store's label or the member's record of it is changed.
@@ -80,6 +83,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
             owner,
             wake: Notify::new(),
             writes: FairMutex::new(()),
+            backlog_writer: Mutex::default(),
             flushing: FairMutex::new(()),
             recording: RwLock::new(()),
             member: OnceLock::new(),

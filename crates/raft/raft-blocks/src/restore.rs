@@ -190,7 +190,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// store.
     pub(crate) fn salvage(self: &Arc<Self>, command: &B::Command) -> io::Result<()> {
         self.restore_puts(vec![command.clone()])?;
-        if self.view().status().has_backlog {
+        if self.view().status().backlog.is_some() {
             self.keep_up(0)?;
         }
         self.limit_rows()

@@ -37,6 +37,7 @@ mod restarts;
 mod retries;
 mod returning_volumes;
 mod scans;
+mod slow_stores;
 mod slow_tables;
 mod state;
 mod statuses;

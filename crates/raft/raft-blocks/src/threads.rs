@@ -28,6 +28,9 @@ use crate::parking::ParkingTicket;
 use crate::replica::BlockStoreReplica;
 use crate::thread_pool::RunningThreadGuard;
 
+/// Receives the result of a worker thread.
+pub(crate) type WorkResult<T> = mpsc::Receiver<io::Result<T>>;
+
 /// A reference to the replica for a worker thread, which counts that thread as running. The fields are dropped in
 /// order, so the store is released before the count is decremented.
 struct WorkerReplica<B: BlockStoreBackend> {
@@ -93,10 +96,7 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         work: impl FnOnce(&Self) -> io::Result<T> + Send + 'static,
     ) -> io::Result<T> {
         let Some(timeout) = self.thread_timeout() else { return work(self) };
-        self.check_failure()?;
-        let (sender, result) = mpsc::channel();
-        let worker = WorkerReplica::new(self);
-        self.threads.run(move || drop(sender.send(worker.run(work))))?;
+        let result = self.start(work)?;
         while !self.threads.is_given_up.load(Ordering::Relaxed) {
             let is_stopping = self.threads.is_stopping.load(Ordering::Relaxed);
             match result.recv_timeout(if is_stopping { timeout } else { STOP_CHECK_INTERVAL }) {
@@ -107,6 +107,39 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
             }
         }
         Err(io::Error::new(io::ErrorKind::TimedOut, GIVEN_UP))
+    }
+
+    /// Runs `work` on a worker thread, and blocks until it finishes or `time` has passed. Unfinished work continues, and is
+    /// left in `running`. The next call then waits for that instead of starting its own.
+    pub(crate) fn offload_for(
+        self: &Arc<Self>,
+        time: Duration,
+        running: &mut Option<WorkResult<()>>,
+        work: impl FnOnce(&Self) -> io::Result<()> + Send + 'static,
+    ) -> io::Result<()> {
+        if let Some(Ok(ended)) = running.as_ref().map(WorkResult::try_recv) {
+            *running = None;
+            ended?;
+        }
+        let result = running.take().map_or_else(|| self.start(work), Ok)?;
+        match result.recv_timeout(time) {
+            Ok(ended) => ended,
+            Err(RecvTimeoutError::Disconnected) => Err(io::Error::other(PANICKED)),
+            Err(RecvTimeoutError::Timeout) => {
+                *running = Some(result);
+                Ok(())
+            }
+        }
+    }
+
+    fn start<T: Send + 'static>(
+        self: &Arc<Self>,
+        work: impl FnOnce(&Self) -> io::Result<T> + Send + 'static,
+    ) -> io::Result<WorkResult<T>> {
+        self.check_failure()?;
+        let (sender, result) = mpsc::channel();
+        let worker = WorkerReplica::new(self);
+        self.threads.run(move || drop(sender.send(worker.run(work)))).map(|()| result)
     }
 
     /// Runs a read for a caller, who may stop polling it at any point. It doesn't keep the store open after [`close`](Self::close).

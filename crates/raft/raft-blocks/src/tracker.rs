@@ -35,7 +35,7 @@ mod startup;
 pub(crate) mod state;
 pub(crate) mod status;
 pub(crate) mod ticket;
-mod writes;
+pub(crate) mod writes;
 
 use self::effect::{Action, Effect, Effects, LookUp};
 use self::event::{CopyEvent, DeletedRowChange, Event};

@@ -18,6 +18,7 @@ use crate::tracker::event::{Event, FlushResult, WriteRequest, WriteResult};
 use crate::tracker::saving::backpressure;
 use crate::tracker::state::pending_writes::QueuePosition;
 use crate::tracker::status::TrackerStatus;
+use crate::tracker::writes::StoreBacklog;
 
 impl<B: BlockStoreBackend> BlockStoreReplica<B> {
     /// Verifies and applies `commands`. Returns, for each, whether it changed the block list.
@@ -55,13 +56,8 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
             // Remove deleted blocks before writing new ones, since that may free the space that they need.
             self.offload(|replica| replica.remove_all().and_then(|()| replica.store_pending(QueuePosition::LAST)))?;
             status = self.view().status();
-        } else if status.has_backlog {
-            self.offload(|replica| {
-                while replica.view().status().has_backlog
-                    && matches!(replica.store_batch(QueuePosition::LAST)?, WriteOutcome::Done { .. })
-                {}
-                Ok(())
-            })?;
+        } else if let Some(backlog) = status.backlog {
+            self.wait_for_store(backlog, commands)?;
             status = self.view().status();
         }
         self.check_pending_limit(&status)?;
@@ -70,6 +66,24 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
             drop(self.flushing.try_lock_for(pause));
         }
         self.flush_if_due(SealMoment::BetweenTransactions)
+    }
+
+    /// Writes the backlog to the store, and waits for that as long as its length demands. The writes continue afterwards.
+    fn wait_for_store(self: &Arc<Self>, backlog: StoreBacklog, commands: usize) -> io::Result<()> {
+        let clear = |replica: &Self| replica.store_while(|_| true);
+        let Some(request_timeout) = self.thread_timeout() else { return clear(self) };
+        let Some(wait_max) = backlog.wait_max(commands, request_timeout) else {
+            return self.offload(|replica| replica.store_while(|backlog| backlog == StoreBacklog::TooLong));
+        };
+        self.offload_for(wait_max, &mut self.backlog_writer.lock(), clear)
+    }
+
+    /// Writes pending blocks while there is a backlog that `is_too_long`.
+    fn store_while(&self, is_too_long: fn(StoreBacklog) -> bool) -> io::Result<()> {
+        while self.view().status().backlog.is_some_and(is_too_long)
+            && matches!(self.store_batch(QueuePosition::LAST)?, WriteOutcome::Done { .. })
+        {}
+        Ok(())
     }
 
     /// Fails if the pending blocks exceed their size limit.

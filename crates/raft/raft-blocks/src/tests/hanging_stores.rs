@@ -21,12 +21,12 @@ use crate::tests::group::{Group, assert_says, soon};
 use crate::tests::store::{Store, cid, data};
 
 #[derive(Default)]
-struct HangingStore {
+pub(super) struct HangingStore {
     store: Store,
     /// The next read never ends.
     hangs_in_get: AtomicBool,
     /// Puts block their thread while a test has the write lock.
-    puts: RwLock<()>,
+    pub(super) puts: RwLock<()>,
     has_begun_put: Notify,
 }
 

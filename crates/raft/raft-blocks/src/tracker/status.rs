@@ -9,6 +9,7 @@ use crate::tracker::facts::KeyCounts;
 use crate::tracker::state::ownership::StoreOwnershipVerdict;
 use crate::tracker::state::pending_writes::QueuePosition;
 use crate::tracker::state::{RestorePhase, StoreError};
+use crate::tracker::writes::StoreBacklog;
 
 /// A summary of the tracker's state at one moment.
 pub(crate) struct TrackerStatus {
@@ -27,7 +28,7 @@ pub(crate) struct TrackerStatus {
     /// Whether `apply` must itself perform outstanding writes or removals, because no background task runs or the store
     /// is volatile.
     pub(crate) writes_at_once: bool,
-    pub(crate) has_backlog: bool,
+    pub(crate) backlog: Option<StoreBacklog>,
     /// The size of the pending blocks, if it exceeds their limit. That happens only if the group keeps accepting puts
     /// while this member's store is full.
     pub(crate) excessive_bytes: Option<usize>,
@@ -61,7 +62,7 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
             queue_end: pending.end,
             writes_at_once: (!self.has_saved_lists || self.schedule.is_none())
                 && (pending.count() > 0 || is_removal_due),
-            has_backlog: self.has_backlog(),
+            backlog: self.backlog(),
             excessive_bytes: (pending.bytes > pending.bytes_max).then_some(pending.bytes),
             sealed_buffers: self.unflushed.sealed_buffers,
             is_flush_due: self.is_flush_due(),

@@ -1,5 +1,6 @@
 //! Decides what the store is given next: pending blocks, or copies from a peer. Only one write or removal runs at a time.
 
+use core::time::Duration;
 use std::io::ErrorKind;
 
 use crate::backend::PAGE_KEYS;
@@ -46,12 +47,13 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
             || self.pending_writes.bytes > self.pending_writes.bytes_max / 2
     }
 
-    /// Whether so many blocks are waiting to be written that commands must wait for the store. Commands never wait for
-    /// a full store, since they may be the deletes that free space.
-    pub(super) fn has_backlog(&self) -> bool {
-        let is_long =
-            self.pending_writes.bytes > BACKLOG_BYTES_MAX || self.pending_writes.blocks.len() > BACKLOG_BLOCKS_MAX;
-        is_long && self.may_store() && !self.pending_writes.is_refused()
+    /// How far the store lags behind the commands. Commands never wait for a full store, since they may be the deletes
+    /// that free space.
+    pub(super) fn backlog(&self) -> Option<StoreBacklog> {
+        if !self.may_store() || self.pending_writes.is_refused() {
+            return None;
+        }
+        StoreBacklog::of(self.pending_writes.blocks.len(), self.pending_writes.bytes)
     }
 
     fn write_pending(&mut self, before: QueuePosition, effects: &mut Effects<Block, Waiter>) {
@@ -187,8 +189,45 @@ impl<Block: Clone, Waiter> BlockTracker<Block, Waiter> {
     }
 }
 
-const BACKLOG_BYTES_MAX: usize = 16 << 20;
-const BACKLOG_BLOCKS_MAX: usize = 8_192;
+/// So many pending blocks that commands must wait for the store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum StoreBacklog {
+    /// Commands wait for a limited time, which triples with each step. One write of a slow store can take longer than
+    /// the request timeout, so they must slow down to its rate without waiting for whole writes.
+    Long { steps: u32 },
+    /// Commands wait however long the store takes, which limits the memory.
+    TooLong,
+}
+
+impl StoreBacklog {
+    pub(crate) fn of(blocks: usize, bytes: usize) -> Option<Self> {
+        if blocks > 2 * BACKLOG_BLOCKS || bytes > 2 * BACKLOG_BYTES {
+            return Some(Self::TooLong);
+        }
+        let steps = (blocks.saturating_sub(BACKLOG_BLOCKS) * BACKLOG_STEPS / BACKLOG_BLOCKS) as u32;
+        (blocks > BACKLOG_BLOCKS || bytes > BACKLOG_BYTES).then_some(Self::Long { steps })
+    }
+
+    /// The longest time for which `commands` commands wait until the backlog is gone. `None` if there is no limit.
+    pub(crate) fn wait_max(self, commands: usize, request_timeout: Duration) -> Option<Duration> {
+        let Self::Long { steps } = self else { return None };
+        let each = FIRST_WAIT * 3_u32.pow(steps);
+        let all = each.saturating_mul(u32::try_from(commands).unwrap_or(u32::MAX));
+        Some(all.clamp(WAIT_MIN.min(request_timeout / 16), request_timeout))
+    }
+}
+
+/// Beyond either size, commands slow down. Beyond twice the size, they stop.
+const BACKLOG_BYTES: usize = 16 << 20;
+const BACKLOG_BLOCKS: usize = 8_192;
+
+const BACKLOG_STEPS: usize = 6;
+
+/// The wait for each command at the first step of a backlog.
+const FIRST_WAIT: Duration = Duration::from_micros(100);
+
+/// Within this time, a fast store clears its backlog. So commands that wait for one never run ahead of it.
+const WAIT_MIN: Duration = Duration::from_millis(250);
 
 /// No further block is added to a write batch once it has this many bytes.
 const BATCH_BYTES: usize = 8 << 20;
