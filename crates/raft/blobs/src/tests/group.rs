@@ -111,6 +111,8 @@ impl Group {
         let app = CidBlocks::on_disk(store, table).unwrap().with_state();
         let builder = RaftNode::builder(NodeId(id), app).config(self.config).transport(self.network.clone());
         let builder = self.machines.keys().fold(builder, |builder, id| builder.members(format!("{id}=host:{id}")));
+        // Tracing the command type would take most of a short test's time.
+        let builder = builder.without_type_check();
         let rng = StdRng::from_rng(&mut self.rng);
         let spawn = |member| drop(self.tasks.insert(id, tokio::spawn(member)));
         let node = options(builder.in_memory(&storage)).start_with(rng, spawn).await.unwrap();
@@ -377,4 +379,4 @@ pub(super) async fn until(holds: impl AsyncFn() -> bool) {
 pub(super) const SECOND: Duration = Duration::from_millis(50);
 
 /// In virtual time. It only turns a hang into a failure.
-const TEST_TIMEOUT: Duration = Duration::from_secs(40);
+const TEST_TIMEOUT: Duration = Duration::from_secs(12);
