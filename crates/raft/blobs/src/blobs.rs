@@ -178,7 +178,6 @@ impl Blobs {
 
     /// The blobs whose names begin with `prefix`, sorted by name. Each 1,000 of them are one [`list_page`](Self::list_page), so a long
     /// listing may or may not show a concurrent change. The stream ends after an error.
-    #[must_use]
     pub fn list(&self, prefix: &str) -> BoxStream<'static, Result<BlobInfo, BlobError>> {
         let start = Some((self.clone(), prefix.to_owned(), Bound::<String>::Unbounded));
         let pages = stream::try_unfold(start, |cursor| async move {

@@ -55,7 +55,7 @@ impl Request {
         if let Self::Rename { from, .. } = self {
             names[from] = None;
         }
-        names[target] = Some(body).filter(|_| !matches!(self, Self::Delete { .. }));
+        names[target] = (!matches!(self, Self::Delete { .. })).then_some(body);
         names[target].map_or(Response::Deleted, Response::Body)
     }
 }
