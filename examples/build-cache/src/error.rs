@@ -9,6 +9,8 @@ use blockraft_raft_blocks::BlockError;
 #[derive(Debug, thiserror::Error)]
 #[expect(missing_docs, reason = "the messages describe the variants")]
 pub enum Error {
+    #[error("the path must end with /ac/HASH or /cas/HASH; for ccache, add |layout=bazel to the URL")]
+    BadPath,
     #[error("the hash must have 64 lower-case hexadecimal digits")]
     BadHash,
     #[error("the body has the SHA-256 hash {0}, which is not the hash in the path")]
@@ -31,6 +33,13 @@ pub enum Error {
     Group(#[from] BlockError),
 }
 
+impl Error {
+    /// Whether a member still runs a program that lacks the command.
+    pub(crate) fn is_unsupported(&self) -> bool {
+        matches!(self, Self::Group(BlockError::Raft(error)) if error.kind() == ErrorKind::Unsupported)
+    }
+}
+
 impl From<blockraft_raft::Error> for Error {
     fn from(error: blockraft_raft::Error) -> Self {
         Self::Group(error.into())
@@ -44,7 +53,7 @@ impl IntoResponse for Error {
             Self::NoLength => StatusCode::LENGTH_REQUIRED,
             Self::TooLarge(_) => StatusCode::PAYLOAD_TOO_LARGE,
             Self::Stalled => StatusCode::REQUEST_TIMEOUT,
-            Self::NotFound => StatusCode::NOT_FOUND,
+            Self::BadPath | Self::NotFound => StatusCode::NOT_FOUND,
             Self::Group(BlockError::Raft(error)) if error.kind() == ErrorKind::StorageFull => {
                 StatusCode::INSUFFICIENT_STORAGE
             }

@@ -7,13 +7,13 @@ use blockraft_raft_blocks::{AttachedBlock, State, StateLogic, Transaction};
 
 use crate::command::{Command, Reply};
 use crate::records::{
-    GARBAGE, Lease, LeaseId, Object, ObjectId, USAGE_KEY, Usage, chunk, chunk_key, cost, first_in_queue, get,
-    lease_key, name_key, object_key, queue_key, references_key, set, usage,
+    GARBAGE, Lease, LeaseId, Object, ObjectId, USAGE_KEY, Usage, chunk, chunk_key, content_hash, cost, find,
+    first_in_queue, get, lease_key, name_key, object_key, queue_key, references_key, scan, set, usage,
 };
 
-/// The cache's state machine. One command deletes at most `STEPS` names, chunks and objects.
+/// The cache's state machine. One command deletes or renews at most `STEPS` names, chunks and objects.
 #[derive(Debug)]
-pub struct Logic<const STEPS: usize = 256>;
+pub struct Logic<const STEPS: usize = STEPS_MAX>;
 
 impl<const STEPS: usize> StateLogic for Logic<STEPS> {
     type Command = Command;
@@ -22,7 +22,7 @@ impl<const STEPS: usize> StateLogic for Logic<STEPS> {
     fn apply(transaction: &mut Transaction<'_>, command: Command, blocks: Vec<AttachedBlock>) -> Reply {
         let mut change = Change { usage: usage(transaction), transaction, steps: STEPS };
         let reply = match command {
-            Command::Begin { lease, name, size } => change.begin(lease, name, size),
+            Command::Begin { lease, name, size } => Some(change.begin(lease, name, size, None)),
             Command::Append { object, index } => change.append(object, index, blocks),
             Command::Commit { object } => change.commit(object),
             Command::Open { lease, name } => change.open(lease, &name),
@@ -35,6 +35,9 @@ impl<const STEPS: usize> StateLogic for Logic<STEPS> {
                 change.usage.limit = bytes;
                 Some(Reply::Done)
             }
+            Command::Start { lease, name, size } => Some(change.start(lease, name, size)),
+            Command::Reserve { object, size } => change.reserve(object, size),
+            Command::Touch { names } => change.touch(&names),
         };
         set(change.transaction, USAGE_KEY, &change.usage);
         reply.unwrap_or(Reply::NotFound)
@@ -49,27 +52,88 @@ struct Change<'a, 'b> {
 }
 
 impl Change<'_, '_> {
-    fn begin(&mut self, lease: LeaseId, name: String, size: u64) -> Option<Reply> {
+    fn start(&mut self, lease: LeaseId, name: String, size: u64) -> Reply {
         if let Some(earlier) = self.lease(lease) {
-            return Some(Reply::Leased(earlier.object));
+            let is_present = self.object(earlier.object).is_some_and(|object| object.is_committed);
+            return if is_present { Reply::Present } else { Reply::Leased(earlier.object) };
         }
-        let Some(left) = self.usage.limit.checked_sub(cost(size)) else {
-            return Some(if self.usage.limit == 0 { Reply::Full } else { Reply::TooLarge });
+        if content_hash(&name).is_some() {
+            if self.open(lease, &name).is_some() {
+                return Reply::Present;
+            }
+            if self.uploads().any(|(_, upload)| upload.name == name) {
+                return Reply::Duplicate;
+            }
+        }
+        let replaced = self.replaced_by(&name);
+        self.begin(lease, name, size, replaced)
+    }
+
+    fn begin(&mut self, lease: LeaseId, name: String, size: u64, replaced: Option<ObjectId>) -> Reply {
+        if let Some(earlier) = self.lease(lease) {
+            return Reply::Leased(earlier.object);
+        }
+        if let Err(refusal) = self.allocate(cost(size), replaced) {
+            return refusal;
+        }
+        self.usage.clock += 1;
+        self.add_lease(lease, ObjectId(self.usage.clock), Object { name, size, ..Object::default() })
+    }
+
+    fn reserve(&mut self, id: ObjectId, size: u64) -> Option<Reply> {
+        let mut object = self.leased_object(id)?;
+        if size <= object.size {
+            return Some(Reply::Done);
+        }
+        if object.is_committed {
+            return Some(Reply::Invalid);
+        }
+        if cost(size) > self.usage.limit {
+            return Some(Reply::TooLarge);
+        }
+        let growth = size - object.size;
+        match self.allocate(growth, self.replaced_by(&object.name)) {
+            // Uploads that wait for each other's space would all fail, so only the oldest one waits.
+            Err(Reply::Full) if self.uploads().any(|(other, _)| other < id) => return Some(Reply::Crowded),
+            Err(refusal) => return Some(refusal),
+            Ok(()) => {}
+        }
+        self.usage.leased += growth;
+        object.size = size;
+        set(self.transaction, object_key(id), &object);
+        Some(Reply::Done)
+    }
+
+    /// Adds `bytes` to the space in use, after evicting what is necessary.
+    fn allocate(&mut self, bytes: u64, mut first_victim: Option<ObjectId>) -> Result<(), Reply> {
+        let Some(left) = self.usage.limit.checked_sub(bytes) else {
+            return Err(if self.usage.limit == 0 { Reply::Full } else { Reply::TooLarge });
         };
         if self.usage.leased > left {
-            return Some(Reply::Full);
+            return Err(Reply::Full);
         }
         for _ in 0..self.steps {
             if self.usage.used > left {
-                self.reclaim();
+                self.reclaim(&mut first_victim);
             }
         }
         if self.usage.used > left {
-            return Some(Reply::Again);
+            return Err(Reply::Again);
         }
-        self.usage.used += cost(size);
-        self.usage.clock += 1;
-        Some(self.add_lease(lease, ObjectId(self.usage.clock), Object { name, size, ..Object::default() }))
+        self.usage.used += bytes;
+        Ok(())
+    }
+
+    /// The entry that an upload of `name` makes obsolete, if evicting it would free space.
+    fn replaced_by(&self, name: &str) -> Option<ObjectId> {
+        let (id, object) = find(self.transaction, name)?;
+        (object.leases == 0 && content_hash(name).is_none()).then_some(id)
+    }
+
+    /// The running uploads. Each member has only a few leases, so this scan is short.
+    fn uploads(&self) -> impl Iterator<Item = (ObjectId, Object)> {
+        let leases = scan::<Lease>(self.transaction, "lease/");
+        leases.filter_map(|lease| Some((lease.object, self.object(lease.object).filter(|it| !it.is_committed)?)))
     }
 
     fn append(&mut self, id: ObjectId, index: u64, mut blocks: Vec<AttachedBlock>) -> Option<Reply> {
@@ -112,8 +176,23 @@ impl Change<'_, '_> {
         if let Some(earlier) = self.lease(lease) {
             return Some(Reply::Leased(earlier.object));
         }
-        let id = get(self.transaction, name_key(name))?;
-        Some(self.add_lease(lease, id, self.object(id)?))
+        let (id, object) = find(self.transaction, name)?;
+        Some(self.add_lease(lease, id, object))
+    }
+
+    fn touch(&mut self, names: &[String]) -> Option<Reply> {
+        if names.len() > self.steps {
+            return Some(Reply::Invalid);
+        }
+        let ids: Option<Vec<ObjectId>> = names.iter().map(|name| get(self.transaction, name_key(name))).collect();
+        for id in ids? {
+            // A leased object moves to the back of the queue when its last lease ends.
+            if let Some(object) = self.object(id).filter(|object| object.leases == 0) {
+                self.usage.clock += 1;
+                self.move_in_queue(id, object, self.usage.clock);
+            }
+        }
+        Some(Reply::Done)
     }
 
     fn add_lease(&mut self, lease: LeaseId, id: ObjectId, mut object: Object) -> Reply {
@@ -150,15 +229,18 @@ impl Change<'_, '_> {
     }
 
     fn remove_name(&mut self, id: ObjectId) -> Option<Reply> {
-        let mut object = self.object(id).filter(|object| self.has_name(id, object))?;
+        let object = self.object(id).filter(|object| self.has_name(id, object))?;
         self.transaction.remove(name_key(&object.name));
         if object.leases == 0 {
-            self.transaction.remove(queue_key(object.rank, id));
-            object.rank = GARBAGE;
-            set(self.transaction, queue_key(object.rank, id), &id);
-            set(self.transaction, object_key(id), &object);
+            self.move_in_queue(id, object, GARBAGE);
         }
         Some(Reply::Done)
+    }
+
+    fn move_in_queue(&mut self, id: ObjectId, object: Object, rank: u64) {
+        self.transaction.remove(queue_key(object.rank, id));
+        set(self.transaction, queue_key(rank, id), &id);
+        set(self.transaction, object_key(id), &Object { rank, ..object });
     }
 
     fn sweep(&mut self) -> Reply {
@@ -166,16 +248,17 @@ impl Change<'_, '_> {
             if !needs_sweep(self.transaction, self.usage) {
                 return Reply::Done;
             }
-            self.reclaim();
+            self.reclaim(&mut None);
         }
         Reply::Again
     }
 
     /// Takes one step toward deleting the first object in the queue: its name, then each chunk, then the object itself.
-    fn reclaim(&mut self) {
+    /// If there is no garbage, `first_victim` loses its name instead.
+    fn reclaim(&mut self, first_victim: &mut Option<ObjectId>) {
         let Some((id, mut object)) = first_in_queue(self.transaction) else { return };
         if object.rank != GARBAGE {
-            self.remove_name(id);
+            self.remove_name(first_victim.take().unwrap_or(id));
         } else if object.chunks > 0 {
             object.chunks -= 1;
             self.remove_chunk(id, object.chunks);
@@ -220,3 +303,6 @@ impl Change<'_, '_> {
 pub fn needs_sweep(state: &State<'_>, usage: Usage) -> bool {
     first_in_queue(state).is_some_and(|(_, object)| object.rank == GARBAGE || usage.used > usage.limit)
 }
+
+/// Limits the work of one command.
+pub const STEPS_MAX: usize = 256;

@@ -30,7 +30,7 @@ pub struct Usage {
 pub struct Object {
     /// The name that it was uploaded for, such as `cas/HASH`. It has that name only while [`name_key`] refers to it.
     pub name: String,
-    /// The announced size in bytes.
+    /// The bytes that are reserved for it. Once it is committed, that is its size.
     pub size: u64,
     /// The bytes that have arrived.
     pub received: u64,
@@ -58,6 +58,21 @@ pub struct Lease {
 /// What an object counts toward the limit. The surcharge limits the number of small entries.
 pub const fn cost(size: u64) -> u64 {
     size.saturating_add(4096)
+}
+
+/// Whether `text` is a SHA-256 hash, as names have it.
+pub fn is_hash(text: &str) -> bool {
+    text.len() == 64 && text.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'))
+}
+
+/// The name of the blob whose content has this hash.
+pub fn blob_name(hash: &str) -> String {
+    format!("cas/{hash}")
+}
+
+/// The hash that a blob's content must have. `None` for other entries, whose content may change.
+pub fn content_hash(name: &str) -> Option<&str> {
+    name.strip_prefix("cas/")
 }
 
 /// The key of the [`ObjectId`] that has a name.
@@ -93,6 +108,12 @@ pub fn queue_key(rank: u64, object: ObjectId) -> String {
 /// Reads the totals.
 pub fn usage(state: &State<'_>) -> Usage {
     get(state, USAGE_KEY).unwrap_or_default()
+}
+
+/// Reads the object that has a name.
+pub fn find(state: &State<'_>, name: &str) -> Option<(ObjectId, Object)> {
+    let id = get(state, name_key(name))?;
+    Some((id, get(state, object_key(id))?))
 }
 
 /// Reads the CID of a chunk.

@@ -1,6 +1,7 @@
-//! Tests the build cache with real ccache, and with a very large object.
+//! Tests the build cache with real Bazel and ccache, and with a very large object.
 #![cfg(test)]
 
+mod bazel;
 mod ccache;
 #[path = "../service/group.rs"]
 mod group;

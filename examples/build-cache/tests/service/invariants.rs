@@ -1,10 +1,12 @@
-//! Recomputes everything that the state stores twice, and panics at a difference.
+//! Recomputes everything that the state stores twice, checks what a command has evicted, and panics at a violation.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use blockraft_raft_blocks::{Cid, State};
+use build_cache::command::{Command, Reply};
 use build_cache::records::{
-    GARBAGE, Lease, Object, ObjectId, chunk, cost, get, name_key, queue_key, references_key, scan, usage,
+    GARBAGE, Lease, LeaseId, Object, ObjectId, Usage, chunk, content_hash, cost, find, get, name_key, queue_key,
+    references_key, scan, usage,
 };
 
 /// Returns the blocks that the state needs.
@@ -45,6 +47,65 @@ pub(crate) fn check(state: &State<'_>) -> BTreeSet<Cid> {
     let total = |leases_min| objects.values().filter(|it| it.leases >= leases_min).map(|it| cost(it.size)).sum::<u64>();
     assert_eq!((usage(state).used, usage(state).leased), (total(0), total(1)), "the totals are wrong");
     references.into_keys().collect()
+}
+
+/// The state before a command, to check what it has evicted and renewed.
+pub(crate) struct Before {
+    objects: BTreeMap<ObjectId, Object>,
+    names: BTreeMap<String, ObjectId>,
+    leases: BTreeSet<LeaseId>,
+    usage: Usage,
+}
+
+impl Before {
+    pub(crate) fn of(state: &State<'_>) -> Self {
+        let objects = objects(state);
+        let names = scan(state, "name/").map(|id| (objects[&id].name.clone(), id)).collect();
+        let leases = scan::<Lease>(state, "lease/").map(|lease| lease.id).collect();
+        Self { objects, names, leases, usage: usage(state) }
+    }
+
+    pub(crate) fn check(&self, state: &State<'_>, command: &Command, reply: Reply) {
+        if let Command::Start { lease, name, size } = command
+            && !self.leases.contains(lease)
+        {
+            let is_known = |(id, object): (&ObjectId, &Object)| {
+                object.name == *name && (self.names.get(name) == Some(id) || object.leases > 0 && !object.is_committed)
+            };
+            if content_hash(name).is_some() && self.objects.iter().any(is_known) {
+                let is_unchanged = usage(state).used == self.usage.used && self.evicted(state).is_empty();
+                assert!(is_unchanged, "a repeated upload has taken space");
+            }
+            self.check_evictions(state, name, cost(*size));
+        }
+        if let Command::Reserve { object, size } = command
+            && let Some(object) = self.objects.get(object)
+        {
+            self.check_evictions(state, &object.name, size.saturating_sub(object.size));
+        }
+        if let Command::Touch { names } = command {
+            assert_eq!(reply == Reply::Done, names.iter().all(|name| self.names.contains_key(name)));
+            for (name, _) in self.names.iter().filter(|(_, id)| self.objects[id].leases == 0) {
+                let is_renewed = find(state, name).unwrap().1.rank > self.usage.clock;
+                assert_eq!(is_renewed, reply == Reply::Done && names.contains(name), "the wrong entries are renewed");
+            }
+        }
+    }
+
+    fn check_evictions(&self, state: &State<'_>, name: &str, bytes: u64) {
+        let evicted = self.evicted(state);
+        let Some(largest) = evicted.iter().map(|object| cost(object.size)).max() else { return };
+        let is_live = |object: &&Object| object.leases > 0 || object.rank != GARBAGE;
+        let live: u64 = self.objects.values().filter(is_live).map(|object| cost(object.size)).sum();
+        let freed: u64 = evicted.iter().map(|object| cost(object.size)).sum();
+        assert!(live - (freed - largest) + bytes > self.usage.limit, "an entry was evicted without need");
+        let is_spared = find(state, name).is_some_and(|(_, object)| object.leases == 0);
+        assert!(content_hash(name).is_some() || !is_spared, "an entry was evicted before the replaced one");
+    }
+
+    pub(crate) fn evicted(&self, state: &State<'_>) -> Vec<&Object> {
+        self.names.iter().filter(|(name, _)| find(state, name).is_none()).map(|(_, id)| &self.objects[id]).collect()
+    }
 }
 
 pub(crate) fn objects(state: &State<'_>) -> BTreeMap<ObjectId, Object> {

@@ -3,6 +3,10 @@
 
 mod group;
 mod invariants;
+mod members;
 mod processes;
+mod results;
 mod simulation;
+mod stored;
 mod transfers;
+mod uploads;

@@ -1,27 +1,23 @@
 //! Runs transfers and the cleanup on three members in virtual time.
 
 use std::convert::Infallible;
-use std::sync::Arc;
 use std::time::Duration;
 
-use blockraft_raft::{MemoryStorage, Network, NodeId, RaftNode};
-use blockraft_raft_blocks::{ByMultihash, Bytes, CidBlocks, MemoryStore};
-use build_cache::cache::{CHUNK_BYTES, Cache};
-use build_cache::cleanup;
+use blockraft_raft_blocks::Bytes;
+use build_cache::cache::CHUNK_BYTES;
 use build_cache::command::Command;
 use build_cache::error::Error;
-use build_cache::records::{Usage, cost, usage};
+use build_cache::records::{cost, usage};
 use futures::stream::{self, StreamExt, TryStreamExt};
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
-type Member = Arc<Cache<ByMultihash>>;
+use crate::members::{Member, get, put, start, store, until};
 
 #[tokio::test(start_paused = true)]
 async fn the_least_recently_used_entry_is_evicted_and_a_shared_block_stays() {
     let [first, second, _] = start(3 * cost(1)).await;
     for (name, byte) in [("ac/a", 1), ("ac/b", 1), ("ac/c", 2)] {
-        put(&first, name, &[byte]).await.unwrap();
-        until(&first, |usage| usage.leased == 0).await;
+        store(&first, name, &[byte]).await;
     }
     assert_eq!(get(&second, "ac/a").await.unwrap(), [1]);
     until(&first, |usage| usage.leased == 0).await;
@@ -87,37 +83,10 @@ async fn stalled_clients_and_a_stopped_member_leave_nothing_behind() {
 #[tokio::test(start_paused = true)]
 async fn the_leader_restores_its_limit_and_evicts_down_to_it() {
     let [first, ..] = start(cost(1)).await;
-    until(&first, |usage| usage.limit > 0).await;
     first.execute(Command::SetLimit { bytes: 2 * cost(1) }, None).await.unwrap();
     put(&first, "ac/a", &[1]).await.unwrap();
     put(&first, "ac/b", &[2]).await.unwrap();
     assert_eq!(first.read(usage).await.unwrap().used, 2 * cost(1));
     until(&first, |usage| usage.used == cost(1) && usage.limit == cost(1)).await;
     assert_eq!(get(&first, "ac/b").await.unwrap(), [2]);
-}
-
-async fn start(limit: u64) -> [Member; 3] {
-    let network = Network::new();
-    let mut members = Vec::new();
-    for id in 1..=3 {
-        let app = CidBlocks::volatile(ByMultihash::new(Arc::new(MemoryStore::new()))).with_state();
-        let builder = RaftNode::builder(NodeId(id), app).members("1=a:1,2=b:1,3=c:1").transport(network.clone());
-        let member = Cache::new(builder.in_memory(&MemoryStorage::new()).start().await.unwrap());
-        tokio::spawn(cleanup::run(member.clone(), limit));
-        members.push(member);
-    }
-    std::array::from_fn(|index| members[index].clone())
-}
-
-async fn put(member: &Member, name: &str, content: &[u8]) -> Result<(), Error> {
-    member.put(name, content.len() as u64, stream::iter([Ok::<_, Infallible>(Bytes::copy_from_slice(content))])).await
-}
-
-async fn get(member: &Member, name: &str) -> Result<Vec<u8>, Error> {
-    Ok(member.get(name).await?.1.try_collect::<Vec<_>>().await?.concat())
-}
-
-async fn until(member: &Member, is_reached: impl Fn(Usage) -> bool) {
-    let reached = member.node.wait_for(|app| is_reached(usage(&app.state())).then_some(()));
-    timeout(Duration::from_secs(200), reached).await.unwrap().unwrap();
 }
