@@ -3,6 +3,7 @@
 //! A failed step doesn't hide later failures: the table at the end names them all.
 
 mod bare;
+mod bazel;
 mod deny;
 pub(crate) mod dependents;
 mod features;
@@ -110,6 +111,7 @@ mod tests {
         let long = [
             "workspaces",
             "test-full",
+            "bazel",
             "large-object",
             "seeds",
             "random",

@@ -1,5 +1,6 @@
 //! The steps of CI, a line for each property of the main branch.
 
+use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
@@ -119,10 +120,11 @@ pub(crate) const STEPS: &[Step] = &[
         .only(Tier::Full),
     Step::new("tutorial", "the tutorial works with Kubo's own command", tutorial),
     Step::new("ccache", "real ccache finds every result in the example build cache after its leader is killed", ccache),
+    Step::new("bazel", "real Bazel builds through the example build cache while it is full", bazel).only(Tier::Full),
     Step::new(
         "large-object",
         "1 GiB passes through the example build cache in under 300 MiB per member",
-        |workspace| build_cache_test(workspace, "a_gib_goes_up_and_down_while_each_member_stays_under_300_mib"),
+        |workspace| build_cache_test(workspace.cargo(), "a_gib_goes_up_and_down_while_each_member_stays_under_300_mib"),
     )
     .only(Tier::Full),
     Step::new("seeds", "2,000 simulated clusters violate no invariant, and meet every situation", |workspace| {
@@ -219,12 +221,17 @@ fn tutorial(workspace: &Workspace) -> Result<()> {
 fn ccache(workspace: &Workspace) -> Result<()> {
     let has_ccache = process::exists("ccache") || apt::install_as_root("ccache");
     ensure!(has_ccache, Skipped("ccache is missing; try: sudo apt-get install ccache".to_owned()));
-    build_cache_test(workspace, "every_result_is_a_remote_hit_after_the_leader_is_killed")
+    build_cache_test(workspace.cargo(), "every_result_is_a_remote_hit_after_the_leader_is_killed")
+}
+
+fn bazel(workspace: &Workspace) -> Result<()> {
+    let mut cargo = workspace.cargo();
+    cargo.env("TEST_BAZEL", crate::ci::bazel::find_or_install()?);
+    build_cache_test(cargo, "builds_succeed_through_a_full_cache")
 }
 
 /// Runs a test of the target that `cargo test` leaves out.
-fn build_cache_test(workspace: &Workspace, name: &str) -> Result<()> {
-    let mut cargo = workspace.cargo();
+fn build_cache_test(mut cargo: Command, name: &str) -> Result<()> {
     let mut output = String::new();
     cargo.args(["test", "--locked", "--workspace", "--test=acceptance", "--", "--nocapture", name]);
     process::run_watched(&mut cargo, minutes(30), |line| output.push_str(line))?;

@@ -83,7 +83,7 @@ fn key_of_test(test: &CompiledTest) -> (&str, &str) {
     (&test.package, test.name.rsplit("::").next().unwrap_or_default())
 }
 
-/// The steps `ccache` and `large-object` run these tests by name.
+/// The steps `bazel`, `ccache` and `large-object` run these tests by name.
 const OWN_STEPS: &str = "examples/build-cache/tests/acceptance";
 
 #[cfg(test)]
