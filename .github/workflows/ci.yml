@@ -48,7 +48,7 @@ jobs:
           micromamba create --yes --override-channels --channel conda-forge --prefix "$RUNNER_TEMP/tools" cargo-nextest nodejs=26
           echo "$RUNNER_TEMP/tools/bin" >> "$GITHUB_PATH"
           sudo apt-get update
-          sudo apt-get install --yes ccache haproxy libclang-dev prometheus python3-pip
+          sudo apt-get install --yes ccache haproxy libclang-dev prometheus python3-pip restic
 
       - run: .ci/run ${{ inputs.full && '--full' || '' }}
 

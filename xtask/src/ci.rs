@@ -124,6 +124,8 @@ mod tests {
             "drills",
             "controls",
             "containers",
+            "restic",
+            "object-store",
             "ipfrs",
         ];
         assert_eq!(left_out(&Ci::default().steps()), long);

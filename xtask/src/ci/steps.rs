@@ -168,7 +168,22 @@ pub(crate) const STEPS: &[Step] = &[
         .only(Tier::Full),
     Step::new("containers", "the manual's Compose commands work on Docker, and faults lose no write", runs::containers)
         .only(Tier::Full),
-    Step::new("ipfrs", "three members replicate the SledBlockStore of the crate ipfrs-storage", ipfrs).only(Tier::Full),
+    Step::new(
+        "restic",
+        "real restic backs up to the example server while its leader is killed, prunes and restores",
+        restic,
+    )
+    .only(Tier::Full),
+    Step::new(
+        "object-store",
+        "blobs pass the tests of object_store, and hold a SlateDB database across a failover",
+        |workspace| test_workspace(workspace, "tests/object-store/Cargo.toml"),
+    )
+    .only(Tier::Full),
+    Step::new("ipfrs", "three members replicate the SledBlockStore of the crate ipfrs-storage", |workspace| {
+        test_workspace(workspace, "tests/ipfrs/Cargo.toml")
+    })
+    .only(Tier::Full),
 ];
 
 /// The steps that `--quick` runs.
@@ -232,13 +247,17 @@ fn build_cache_test(workspace: &Workspace, name: &str) -> Result<()> {
     Ok(())
 }
 
-/// Checks the format too, because a test counts the adapter's lines.
-fn ipfrs(workspace: &Workspace) -> Result<()> {
-    process::run(workspace.cargo().args(["fmt", "--check", "--manifest-path", IPFRS_MANIFEST]), minutes(2))?;
-    process::run_quoted(workspace.cargo().args(["test", "--locked", "--manifest-path", IPFRS_MANIFEST]), minutes(45))
+fn restic(workspace: &Workspace) -> Result<()> {
+    let has_restic = process::exists("restic") || apt::install_as_root("restic");
+    ensure!(has_restic, Skipped("restic is missing; try: sudo apt-get install restic".to_owned()));
+    build_cache_test(workspace, "restic_restores_its_backup_after_a_failover_and_a_prune_frees_the_space")
 }
 
-const IPFRS_MANIFEST: &str = "tests/ipfrs/Cargo.toml";
+/// Checks the format too, because the step `fmt` doesn't reach other workspaces.
+fn test_workspace(workspace: &Workspace, manifest: &str) -> Result<()> {
+    process::run(workspace.cargo().args(["fmt", "--check", "--manifest-path", manifest]), minutes(2))?;
+    process::run_quoted(workspace.cargo().args(["test", "--locked", "--manifest-path", manifest]), minutes(45))
+}
 
 const fn minutes(minutes: u64) -> Duration {
     Duration::from_secs(minutes * 60)

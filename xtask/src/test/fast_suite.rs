@@ -68,6 +68,7 @@ const LEFT_OUT_PACKAGES: &[&str] = &[
     "blockraft-tests",
     "build-cache",
     "job-queue",
+    "restic-server",
     "xtask",
     "xtask-e2e",
 ];
