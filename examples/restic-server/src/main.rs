@@ -28,7 +28,7 @@ async fn main() -> StoreResult<()> {
     let member = DurableMember::new(directory, Quic::from_secret(secret)?).with_state::<PlainBlobs>();
     let node = match command {
         [verb] if verb == "open" => member.open().await?,
-        [verb, id, members] if verb == "create" => member.create(NodeId(id.parse()?), members.as_str()).await?,
+        [verb, id, members] if verb == "create" => member.create(NodeId(id.parse()?), members).await?,
         _ => return Err(USAGE.into()),
     };
     let this_node = node.clone();

@@ -1,4 +1,4 @@
-//! Talks HTTP to a single member.
+//! Talks HTTP to real processes, without restic.
 #![cfg(test)]
 
 #[path = "acceptance/group.rs"]
@@ -10,7 +10,7 @@ use crate::group::Group;
 
 #[test]
 fn a_file_is_stored_listed_read_in_ranges_and_deleted() {
-    let group = Group::create(1);
+    let group = Group::create();
     let send = |method: &str, headers: &str| group.send(0, &format!("{method} /data/{HELLO_SHA256}{headers}"), b"");
     assert_eq!(group.send(0, "POST /?create=true", b"").status, 200);
     for _attempt in 0..2 {
@@ -38,7 +38,7 @@ fn a_file_is_stored_listed_read_in_ranges_and_deleted() {
 
 #[test]
 fn a_wrong_hash_and_a_second_config_are_refused() {
-    let group = Group::create(1);
+    let group = Group::create();
     let reply = group.send(0, &format!("POST /data/{HELLO_SHA256}"), b"other bytes");
     assert!(reply.status == 400 && reply.text().contains("SHA-256"), "{reply:?}");
     assert_eq!(list(&group, "data"), json!([]));

@@ -1,4 +1,4 @@
-//! Runs the members of a group as processes.
+//! Runs three members as processes.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -22,15 +22,15 @@ pub(crate) struct Group {
 }
 
 impl Group {
-    pub(crate) fn create(size: usize) -> Self {
+    pub(crate) fn create() -> Self {
         let directory = tempfile::tempdir().unwrap();
         fs::write(directory.path().join("cluster.secret"), "the secret of a group that exists only in this test")
             .unwrap();
-        let mut group = Self { addresses: free_addresses(size).unwrap(), processes: Vec::new(), directory };
+        let mut group = Self { addresses: free_addresses(3).unwrap(), processes: Vec::new(), directory };
         // QUIC uses the UDP port with the number of the HTTP port.
         let members = group.addresses.iter().zip(1..).map(|(address, id)| format!("{id}={address}"));
         let members = Vec::from_iter(members).join(",");
-        for member in 0..size {
+        for member in 0..3 {
             group.processes.push(group.start(member, &["create", &(member + 1).to_string(), &members]));
         }
         for (process, address) in group.processes.iter_mut().zip(&group.addresses) {
@@ -60,7 +60,7 @@ impl Group {
 impl Drop for Group {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            for member in 0..self.addresses.len() {
+            for member in 0..3 {
                 println!("{}", fs::read_to_string(self.data(member).with_extension("log")).unwrap_or_default());
             }
         }

@@ -27,7 +27,7 @@ fn restic_restores_its_backup_after_a_failover_and_a_prune_frees_the_space() {
     capture(Command::new("cp").arg("-R").arg(concat!(env!("CARGO_MANIFEST_DIR"), "/../../crates")).arg(&files))
         .unwrap();
     write_random_file(&files.join("large"));
-    let mut group = Group::create(3);
+    let mut group = Group::create();
     let addresses = group.addresses.clone();
     let restic = |member: usize, arguments: &str| {
         let mut restic = Command::new("restic");
@@ -119,6 +119,6 @@ fn allocated_bytes(directory: &Path) -> u64 {
     sizes.sum()
 }
 
-const STORE_DIRECTORY: &str = "blocks";
+const STORE_DIRECTORY: &str = "store";
 /// More than a segment: the store doesn't compact the one that it is appending to.
 const LARGE_MIB: u64 = 280;
