@@ -180,7 +180,15 @@ impl Blobs {
     /// listing may or may not show a concurrent change. The stream ends after an error.
     #[must_use]
     pub fn list(&self, prefix: &str) -> BoxStream<'static, Result<BlobInfo, BlobError>> {
-        let start = Some((self.clone(), prefix.to_owned(), Bound::<String>::Unbounded));
+        self.list_from(prefix, Bound::Unbounded)
+    }
+
+    pub(crate) fn list_from(
+        &self,
+        prefix: &str,
+        first: Bound<String>,
+    ) -> BoxStream<'static, Result<BlobInfo, BlobError>> {
+        let start = Some((self.clone(), prefix.to_owned(), first));
         let pages = stream::try_unfold(start, |cursor| async move {
             let Some((blobs, prefix, first)) = cursor else { return Ok::<_, BlobError>(None) };
             let page = blobs.list_page(&prefix, first.as_ref().map(String::as_str), LISTED_BLOBS_MAX).await?;
@@ -263,4 +271,4 @@ impl fmt::Debug for Blobs {
 }
 
 const PAGES_IN_FLIGHT_MAX: u64 = 16;
-const LISTED_BLOBS_MAX: usize = 1000;
+pub(crate) const LISTED_BLOBS_MAX: usize = 1000;

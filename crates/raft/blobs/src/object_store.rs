@@ -22,8 +22,11 @@ use object_store::{
     RenameTargetMode, Result,
 };
 
+use crate::blobs::Blobs;
+use crate::error::BlobError;
+use crate::info::BlobInfo;
 use crate::object_store::multipart::MultipartBlob;
-use crate::{BlobError, BlobInfo, Blobs, ByteRange, Condition, PutOptions};
+use crate::options::{ByteRange, Condition, PutOptions};
 
 /// Serves SlateDB, DataFusion and other users of the crate `object_store`. It needs the feature `object_store`.
 ///
@@ -38,7 +41,7 @@ use crate::{BlobError, BlobInfo, Blobs, ByteRange, Condition, PutOptions};
 ///   Listings skip such blobs, and log the warning `skipped_blob_name`.
 /// - An error that a retry can fix, such as the loss of the majority, is `Generic`. Errors that it can't fix are
 ///   `NotSupported`, unless they have their own variant: an invalid name or range, too much metadata, a request for an
-///   earlier version, and a member that has stopped.
+///   earlier version, damaged records, and a member that has stopped.
 #[async_trait]
 impl ObjectStore for Blobs {
     async fn put_opts(
@@ -50,11 +53,7 @@ impl ObjectStore for Blobs {
         let condition = put_condition(location, options.mode)?;
         let options = PutOptions { condition, metadata: attributes::to_metadata(&options.attributes)? };
         let body = stream::iter(payload).map(Ok::<_, Infallible>);
-        match self.put_stream(location.as_ref(), body, options).await {
-            Ok(info) => Ok(put_result(&info)),
-            Err(error @ BlobError::NotFound { .. }) => Err(failed_precondition(location, error)),
-            Err(error) => Err(convert(error)),
-        }
+        Ok(put_result(&self.put_stream(location.as_ref(), body, options).await.map_err(convert)?))
     }
 
     async fn put_multipart_opts(
@@ -108,7 +107,7 @@ impl ObjectStore for Blobs {
     }
 
     fn list_with_offset(&self, prefix: Option<&Path>, offset: &Path) -> BoxStream<'static, Result<ObjectMeta>> {
-        listing::descendants(self.clone(), prefix, offset)
+        listing::descendants(self, prefix, offset)
     }
 
     async fn list_with_delimiter(&self, prefix: Option<&Path>) -> Result<ListResult> {
@@ -148,7 +147,7 @@ fn put_condition(location: &Path, mode: PutMode) -> Result<Condition> {
         PutMode::Create => Ok(Condition::IfAbsent),
         PutMode::Update(expected) => {
             let e_tag = expected.e_tag.ok_or_else(|| unsupported("a conditional update needs the object's ETag"))?;
-            let no_match = |_| failed_precondition(location, format!("no blob has the ETag {e_tag:?}"));
+            let no_match = |_| convert(BlobError::VersionMismatch { name: location.to_string() });
             e_tag.parse().map(Condition::IfVersion).map_err(no_match)
         }
     }
@@ -197,29 +196,24 @@ fn convert(error: BlobError) -> Error {
         BlobError::NotFound { name } => Error::NotFound { path: name.clone(), source: error.into() },
         BlobError::AlreadyExists { name } => Error::AlreadyExists { path: name.clone(), source: error.into() },
         BlobError::VersionMismatch { name } => Error::Precondition { path: name.clone(), source: error.into() },
-        BlobError::InvalidName { .. } | BlobError::InvalidRange { .. } | BlobError::MetadataTooLarge { .. } => {
-            unsupported(error)
-        }
+        BlobError::InvalidName { .. }
+        | BlobError::InvalidRange { .. }
+        | BlobError::MetadataTooLarge { .. }
+        | BlobError::Damaged => unsupported(error),
         BlobError::Block(BlockError::Raft(cause))
             if matches!(cause.kind(), DataLost | Failed | Invalid | Removed | Stopped | TooLarge) =>
         {
             unsupported(error)
         }
-        BlobError::Expired | BlobError::Body(_) | BlobError::Block(_) => {
+        BlobError::Expired | BlobError::Incomplete | BlobError::Body(_) | BlobError::Block(_) => {
             Error::Generic { store: STORE_NAME, source: error.into() }
         }
     }
 }
 
-fn failed_precondition(location: &Path, cause: impl Into<Cause>) -> Error {
-    Error::Precondition { path: location.to_string(), source: cause.into() }
-}
-
-fn unsupported(cause: impl Into<Cause>) -> Error {
+fn unsupported(cause: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Error {
     Error::NotSupported { source: cause.into() }
 }
-
-type Cause = Box<dyn std::error::Error + Send + Sync>;
 
 const STORE_NAME: &str = "blockraft";
 /// Concurrent deletes share the log's syncs.

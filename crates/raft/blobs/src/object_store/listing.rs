@@ -2,33 +2,25 @@
 
 use std::ops::Bound;
 
-use futures::stream::{self, BoxStream};
-use futures::{StreamExt, TryStreamExt};
+use futures::stream::BoxStream;
+use futures::{StreamExt, TryStreamExt, future};
 use object_store::path::Path;
-use object_store::{Error, Extensions, ListResult, ObjectMeta, Result};
+use object_store::{Extensions, ListResult, ObjectMeta, Result};
 use tracing::warn;
 
+use crate::blobs::{Blobs, LISTED_BLOBS_MAX};
+use crate::error::BlobError;
+use crate::info::BlobInfo;
 use crate::object_store::{convert, object_meta};
-use crate::{BlobError, BlobInfo, Blobs};
 
 /// The objects below `directory` whose paths sort after `offset`.
 pub(super) fn descendants(
-    blobs: Blobs,
+    blobs: &Blobs,
     directory: Option<&Path>,
     offset: &Path,
 ) -> BoxStream<'static, Result<ObjectMeta>> {
-    let prefix = name_prefix(directory);
-    let pages = stream::try_unfold(Some(offset.to_string()), move |after| {
-        let blobs = blobs.clone();
-        let prefix = prefix.clone();
-        async move {
-            let Some(after) = after else { return Ok::<_, Error>(None) };
-            let page = blobs.list_page(&prefix, Bound::Excluded(&after), FULL_PAGE).await.map_err(convert)?;
-            let next = page.get(FULL_PAGE - 1).map(|last| last.name.clone());
-            Ok(Some((stream::iter(page.into_iter().filter_map(|info| object(&info)).map(Ok)), next)))
-        }
-    });
-    pages.try_flatten().boxed()
+    let listing = blobs.list_from(&name_prefix(directory), Bound::Excluded(offset.to_string()));
+    listing.map_err(convert).try_filter_map(|info| future::ok(object(&info))).boxed()
 }
 
 /// The objects and subdirectories directly in `directory`. `list_page` is [`Blobs::list_page`].
@@ -54,7 +46,7 @@ pub(super) async fn children<F: Future<Output = Result<Vec<BlobInfo>, BlobError>
         (first, limit) = match subdirectory(&prefix, &last.name) {
             // `0` is the character after `/`, so this skips the rest of the subdirectory.
             Some(name) => (Bound::Included(format!("{name}0")), SHORT_PAGE),
-            None => (Bound::Excluded(last.name.clone()), FULL_PAGE),
+            None => (Bound::Excluded(last.name.clone()), LISTED_BLOBS_MAX),
         };
     }
     let mut common_prefixes = Vec::from_iter(subdirectories.iter().filter_map(|name| path(name)));
@@ -85,7 +77,5 @@ fn path(name: &str) -> Option<Path> {
     path
 }
 
-/// The most that [`Blobs::list_page`] returns.
-const FULL_PAGE: usize = 1000;
 /// The most entries that are read of one subdirectory among others. Small ones still share a read.
 const SHORT_PAGE: usize = 32;

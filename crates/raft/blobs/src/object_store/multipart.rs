@@ -6,7 +6,9 @@ use object_store::path::Path;
 use object_store::{MultipartUpload, PutPayload, PutResult, Result, UploadPart};
 
 use crate::object_store::{convert, put_result, unsupported};
-use crate::{BlobWriter, PutOptions, Upload};
+use crate::options::PutOptions;
+use crate::upload::Upload;
+use crate::writer::BlobWriter;
 
 /// Parts may have any size. Dropping it releases them, like an abort.
 #[derive(Debug)]

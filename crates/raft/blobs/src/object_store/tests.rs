@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::Arc;
 
-use blockraft_raft::{ErrorKind, NodeId, RaftNode};
-use blockraft_raft_blocks::{BlockError, BlocksWithState, CidBlocks, MemoryStore};
+use blockraft_raft::{ErrorKind, MemoryStorage, Network, NodeId, RaftNode};
+use blockraft_raft_blocks::{BlockError, BlocksWithState, ByMultihash, CidBlocks, MemoryStore};
 use futures::TryStreamExt;
 use futures::future::try_join_all;
 use object_store::path::Path;
@@ -14,8 +14,11 @@ use object_store::{
     UpdateVersion,
 };
 
+use crate::blobs::Blobs;
+use crate::error::BlobError;
+use crate::logic::PlainBlobs;
 use crate::object_store::{convert, listing};
-use crate::{BlobError, Blobs, Condition, PlainBlobs};
+use crate::options::Condition;
 
 #[tokio::test(start_paused = true)]
 async fn listings_skip_only_the_names_that_no_path_can_address() {
@@ -114,13 +117,14 @@ async fn only_errors_that_a_retry_can_fix_are_generic() {
 struct Member {
     store: Arc<dyn ObjectStore>,
     blobs: Blobs,
-    _node: RaftNode<BlocksWithState<PlainBlobs, MemoryStore>>,
+    _node: RaftNode<BlocksWithState<PlainBlobs, ByMultihash>>,
 }
 
 impl Member {
     async fn with_names(names: impl IntoIterator<Item = &str>) -> Self {
-        let app = CidBlocks::volatile(MemoryStore::new()).with_state::<PlainBlobs>();
-        let node = RaftNode::builder(NodeId(1), app).start().await.unwrap();
+        let app = CidBlocks::volatile(ByMultihash::new(Arc::new(MemoryStore::new()))).with_state::<PlainBlobs>();
+        let builder = RaftNode::builder(NodeId(1), app).members("1=a:7000").bootstrap();
+        let node = builder.in_memory(&MemoryStorage::new()).transport(Network::new()).start().await.unwrap();
         let blobs = Blobs::new(&node);
         try_join_all(names.into_iter().map(|name| blobs.put(name, "", Condition::Always))).await.unwrap();
         Self { store: Arc::new(blobs.clone()), blobs, _node: node }
