@@ -41,6 +41,7 @@
 //! | `blocks` (default) | [`DurableMember`], [`blocks`] and [`blobs`] | a C compiler |
 //! | `ring` (default) | [`quic`], with ring as the provider of rustls | a C compiler |
 //! | `aws-lc-rs` | [`quic`], with aws-lc-rs as the provider of rustls | a C compiler |
+//! | `object_store` | the trait `ObjectStore` of that crate for `blobs::Blobs`; enables `blocks` | a C compiler |
 //! | `rocksdb` | `log::RocksLog`; enables `blocks` | a C++ compiler and libclang |
 //!
 //! If your program uses rustls itself, enable only the provider that it uses. With two providers, rustls panics in a

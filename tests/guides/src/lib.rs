@@ -8,6 +8,9 @@ mod pages {
     #[doc = include_str!("../../../README.md")]
     mod readme {}
 
+    #[doc = include_str!("../../../docs/rust/blobs.md")]
+    mod blobs {}
+
     #[doc = include_str!("../../../docs/rust/block-groups.md")]
     mod block_groups {}
 
