@@ -124,7 +124,7 @@ pub(crate) const STEPS: &[Step] = &[
     Step::new(
         "large-object",
         "1 GiB passes through the example build cache in under 300 MiB per member",
-        |workspace| build_cache_test(workspace.cargo(), "a_gib_goes_up_and_down_while_each_member_stays_under_300_mib"),
+        |workspace| acceptance_test(workspace.cargo(), "a_gib_goes_up_and_down_while_each_member_stays_under_300_mib"),
     )
     .only(Tier::Full),
     Step::new("seeds", "2,000 simulated clusters violate no invariant, and meet every situation", |workspace| {
@@ -236,17 +236,17 @@ fn tutorial(workspace: &Workspace) -> Result<()> {
 fn ccache(workspace: &Workspace) -> Result<()> {
     let has_ccache = process::exists("ccache") || apt::install_as_root("ccache");
     ensure!(has_ccache, Skipped("ccache is missing; try: sudo apt-get install ccache".to_owned()));
-    build_cache_test(workspace.cargo(), "every_result_is_a_remote_hit_after_the_leader_is_killed")
+    acceptance_test(workspace.cargo(), "every_result_is_a_remote_hit_after_the_leader_is_killed")
 }
 
 fn bazel(workspace: &Workspace) -> Result<()> {
     let mut cargo = workspace.cargo();
     cargo.env("TEST_BAZEL", crate::ci::bazel::find_or_install()?);
-    build_cache_test(cargo, "builds_succeed_through_a_full_cache")
+    acceptance_test(cargo, "builds_succeed_through_a_full_cache")
 }
 
-/// Runs a test of the target that `cargo test` leaves out.
-fn build_cache_test(mut cargo: Command, name: &str) -> Result<()> {
+/// Runs a test of the examples' targets that `cargo test` leaves out.
+fn acceptance_test(mut cargo: Command, name: &str) -> Result<()> {
     let mut output = String::new();
     cargo.args(["test", "--locked", "--workspace", "--test=acceptance", "--", "--nocapture", name]);
     process::run_watched(&mut cargo, minutes(30), |line| output.push_str(line))?;
@@ -257,7 +257,7 @@ fn build_cache_test(mut cargo: Command, name: &str) -> Result<()> {
 fn restic(workspace: &Workspace) -> Result<()> {
     let has_restic = process::exists("restic") || apt::install_as_root("restic");
     ensure!(has_restic, Skipped("restic is missing; try: sudo apt-get install restic".to_owned()));
-    build_cache_test(workspace, "restic_restores_its_backup_after_a_failover_and_a_prune_frees_the_space")
+    acceptance_test(workspace.cargo(), "restic_restores_its_backup_after_a_failover_and_a_prune_frees_the_space")
 }
 
 /// Checks the format too, because the step `fmt` doesn't reach other workspaces.

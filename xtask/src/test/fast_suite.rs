@@ -45,8 +45,8 @@ pub(crate) fn left_out() -> String {
     format!(
         "This was the fast suite. It skipped:\n  - the tests of {}\n  - most tests of the program's commands\n  \
          - the slow tests that {} lists\n  - the full size of random and crash tests\n  - doctests and examples\n\
-         `cargo xtask test --full` runs all of these. The build cache's acceptance tests run only in \
-         `cargo xtask ci --only bazel --only ccache --only large-object`.",
+         `cargo xtask test --full` runs all of these. The examples' acceptance tests run only in \
+         `cargo xtask ci --only bazel --only ccache --only large-object --only restic`.",
         packages.join(", "),
         file!()
     )

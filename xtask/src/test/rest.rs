@@ -29,7 +29,7 @@ pub(crate) fn check(workspace: &Workspace, runner: &Runner<'_>, seeds: Seeds) ->
     let mut functions = functions::all(workspace, seeds)?;
     let for_mutations = Selection::find(workspace)?;
     functions.retain(|function| !for_mutations.names().any(|name| *name == function.name));
-    functions.retain(|function| !function.file.starts_with(OWN_STEPS));
+    functions.retain(|function| !OWN_STEPS.iter().any(|directory| function.file.starts_with(directory)));
     // The step `platforms` compiles the tests for Windows.
     functions.retain(|function| !function.file.ends_with("tests/windows.rs"));
     let mut errors = overlaps_and_gaps(&fast, &rest, &all, &functions);
@@ -83,8 +83,8 @@ fn key_of_test(test: &CompiledTest) -> (&str, &str) {
     (&test.package, test.name.rsplit("::").next().unwrap_or_default())
 }
 
-/// The steps `bazel`, `ccache` and `large-object` run these tests by name.
-const OWN_STEPS: &str = "examples/build-cache/tests/acceptance";
+/// The steps `bazel`, `ccache`, `large-object` and `restic` run these tests by name.
+const OWN_STEPS: [&str; 2] = ["examples/build-cache/tests/acceptance", "examples/restic-server/tests/acceptance"];
 
 #[cfg(test)]
 mod tests {
