@@ -55,7 +55,7 @@ async fn listings_continue_across_pages_and_skip_over_a_large_directory() {
 
 #[tokio::test(start_paused = true)]
 async fn attributes_are_stored_under_fixed_keys() {
-    let Member { store, blobs, _node } = Member::with_names([]).await;
+    let Member { store, blobs, .. } = Member::with_names([]).await;
     let attributes =
         Attributes::from_iter([(Attribute::ContentType, "one"), (Attribute::Metadata("content-type".into()), "two")]);
     store.put_opts(&"a".into(), "".into(), attributes.clone().into()).await.unwrap();
@@ -88,7 +88,7 @@ async fn a_part_may_have_several_buffers_and_complete_may_be_repeated() {
 
 #[tokio::test(start_paused = true)]
 async fn only_errors_that_a_retry_can_fix_are_generic() {
-    let Member { store, _node: node, .. } = Member::with_names(["a"]).await;
+    let Member { store, node, .. } = Member::with_names(["a"]).await;
     let path = Path::from("a");
     let put = async |key: &'static str, value: String| {
         let attributes = Attributes::from_iter([(Attribute::Metadata(key.into()), value)]);
@@ -117,7 +117,7 @@ async fn only_errors_that_a_retry_can_fix_are_generic() {
 struct Member {
     store: Arc<dyn ObjectStore>,
     blobs: Blobs,
-    _node: RaftNode<BlocksWithState<PlainBlobs, ByMultihash>>,
+    node: RaftNode<BlocksWithState<PlainBlobs, ByMultihash>>,
 }
 
 impl Member {
@@ -127,7 +127,7 @@ impl Member {
         let node = builder.in_memory(&MemoryStorage::new()).transport(Network::new()).start().await.unwrap();
         let blobs = Blobs::new(&node);
         try_join_all(names.into_iter().map(|name| blobs.put(name, "", Condition::Always))).await.unwrap();
-        Self { store: Arc::new(blobs.clone()), blobs, _node: node }
+        Self { store: Arc::new(blobs.clone()), blobs, node }
     }
 }
 
