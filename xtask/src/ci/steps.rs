@@ -124,7 +124,7 @@ pub(crate) const STEPS: &[Step] = &[
     Step::new(
         "large-object",
         "1 GiB passes through the example build cache in under 300 MiB per member",
-        |workspace| build_cache_test(workspace.cargo(), "a_gib_goes_up_and_down_while_each_member_stays_under_300_mib"),
+        |workspace| acceptance_test(workspace.cargo(), "a_gib_goes_up_and_down_while_each_member_stays_under_300_mib"),
     )
     .only(Tier::Full),
     Step::new("seeds", "2,000 simulated clusters violate no invariant, and meet every situation", |workspace| {
@@ -170,7 +170,22 @@ pub(crate) const STEPS: &[Step] = &[
         .only(Tier::Full),
     Step::new("containers", "the manual's Compose commands work on Docker, and faults lose no write", runs::containers)
         .only(Tier::Full),
-    Step::new("ipfrs", "three members replicate the SledBlockStore of the crate ipfrs-storage", ipfrs).only(Tier::Full),
+    Step::new(
+        "restic",
+        "real restic backs up to the example server while its leader is killed, prunes and restores",
+        restic,
+    )
+    .only(Tier::Full),
+    Step::new(
+        "object-store",
+        "blobs pass the tests of object_store, and hold a SlateDB database across a failover",
+        |workspace| test_workspace(workspace, "tests/object-store/Cargo.toml"),
+    )
+    .only(Tier::Full),
+    Step::new("ipfrs", "three members replicate the SledBlockStore of the crate ipfrs-storage", |workspace| {
+        test_workspace(workspace, "tests/ipfrs/Cargo.toml")
+    })
+    .only(Tier::Full),
 ];
 
 /// The steps that `--quick` runs.
@@ -221,17 +236,17 @@ fn tutorial(workspace: &Workspace) -> Result<()> {
 fn ccache(workspace: &Workspace) -> Result<()> {
     let has_ccache = process::exists("ccache") || apt::install_as_root("ccache");
     ensure!(has_ccache, Skipped("ccache is missing; try: sudo apt-get install ccache".to_owned()));
-    build_cache_test(workspace.cargo(), "every_result_is_a_remote_hit_after_the_leader_is_killed")
+    acceptance_test(workspace.cargo(), "every_result_is_a_remote_hit_after_the_leader_is_killed")
 }
 
 fn bazel(workspace: &Workspace) -> Result<()> {
     let mut cargo = workspace.cargo();
     cargo.env("TEST_BAZEL", crate::ci::bazel::find_or_install()?);
-    build_cache_test(cargo, "builds_succeed_through_a_full_cache")
+    acceptance_test(cargo, "builds_succeed_through_a_full_cache")
 }
 
-/// Runs a test of the target that `cargo test` leaves out.
-fn build_cache_test(mut cargo: Command, name: &str) -> Result<()> {
+/// Runs a test of the examples' targets that `cargo test` leaves out.
+fn acceptance_test(mut cargo: Command, name: &str) -> Result<()> {
     let mut output = String::new();
     cargo.args(["test", "--locked", "--workspace", "--test=acceptance", "--", "--nocapture", name]);
     process::run_watched(&mut cargo, minutes(30), |line| output.push_str(line))?;
@@ -239,13 +254,17 @@ fn build_cache_test(mut cargo: Command, name: &str) -> Result<()> {
     Ok(())
 }
 
-/// Checks the format too, because a test counts the adapter's lines.
-fn ipfrs(workspace: &Workspace) -> Result<()> {
-    process::run(workspace.cargo().args(["fmt", "--check", "--manifest-path", IPFRS_MANIFEST]), minutes(2))?;
-    process::run_quoted(workspace.cargo().args(["test", "--locked", "--manifest-path", IPFRS_MANIFEST]), minutes(45))
+fn restic(workspace: &Workspace) -> Result<()> {
+    let has_restic = process::exists("restic") || apt::install_as_root("restic");
+    ensure!(has_restic, Skipped("restic is missing; try: sudo apt-get install restic".to_owned()));
+    acceptance_test(workspace.cargo(), "restic_restores_its_backup_after_a_failover_and_a_prune_frees_the_space")
 }
 
-const IPFRS_MANIFEST: &str = "tests/ipfrs/Cargo.toml";
+/// Checks the format too, because the step `fmt` doesn't reach other workspaces.
+fn test_workspace(workspace: &Workspace, manifest: &str) -> Result<()> {
+    process::run(workspace.cargo().args(["fmt", "--check", "--manifest-path", manifest]), minutes(2))?;
+    process::run_quoted(workspace.cargo().args(["test", "--locked", "--manifest-path", manifest]), minutes(45))
+}
 
 const fn minutes(minutes: u64) -> Duration {
     Duration::from_secs(minutes * 60)
