@@ -9,6 +9,7 @@ mod compare;
 mod far_bucket;
 mod jobs;
 mod kind;
+mod library;
 mod pairs;
 pub(crate) mod process_table;
 mod rafts;

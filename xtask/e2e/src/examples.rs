@@ -29,6 +29,8 @@ Examples:
       Measure the puts of three IPFS nodes; --peers compares them with etcd. Takes at most ten minutes.
   cargo xtask bench --only block-store
       Compare the replicated block stores with etcd, and with the same stores without Raft.
+  cargo xtask bench library calls
+      Time every call of a durable block store member at two sizes. Also: keys, blobs.
   cargo xtask bench --operations get,delete --beside ../older
       Compare gets and deletes, also with an older release.
   cargo xtask bench --hosts --peers --plot results.svg

@@ -3,6 +3,7 @@
 use anyhow::Result;
 use xtask::workspace::Workspace;
 
+use crate::bench::library::Library;
 use crate::bench::slow_links::Lines;
 use crate::bench::transfers::Transfers;
 use crate::bench::upkeep::Upkeep;
@@ -14,6 +15,7 @@ pub(crate) enum Subcommand {
     #[command(name = "slow-links", alias = "lines")]
     Lines(Lines),
     Transfers(Transfers),
+    Library(Library),
 }
 
 impl Subcommand {
@@ -22,6 +24,7 @@ impl Subcommand {
             Self::Upkeep(upkeep) => upkeep.run(workspace),
             Self::Lines(lines) => lines.run(workspace),
             Self::Transfers(transfers) => transfers.run(workspace),
+            Self::Library(library) => library.run(workspace),
         }
     }
 }
