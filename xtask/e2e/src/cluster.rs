@@ -66,7 +66,7 @@ use crate::cluster::model::run_state::RunState;
 use crate::cluster::nemesis::Nemesis;
 use crate::cluster::outcome::Outcome;
 use crate::cluster::plan::{Load, Pattern, Plan, Selection, Setting};
-use crate::cluster::raft_program::{RaftProgram, Transport};
+use crate::cluster::raft_program::{RaftProgram, Store, Transport};
 use crate::cluster::schedule::Schedule;
 use crate::cluster::stage::{NodeSetup, Stage};
 use crate::cluster::upgrade::Upgrade;
@@ -144,6 +144,11 @@ pub(crate) struct Cluster {
     /// With --block-program: the transport that the program must use. The example's default is quic
     #[arg(long, value_enum, requires = "block_program", conflicts_with_all = NOT_FOR_RAFT_PROGRAMS, conflicts_with = "raft_program")]
     transport: Option<Transport>,
+
+    /// With --block-program: the store that the example uses. --control skipped-flush implies flatfs, and an
+    /// --old-program of release 0.7.0 needs it
+    #[arg(long, value_enum, requires = "block_program", conflicts_with_all = NOT_FOR_RAFT_PROGRAMS, conflicts_with = "raft_program")]
+    store: Option<Store>,
 
     /// Use an optimised build instead of the test build
     #[arg(long)]
@@ -253,6 +258,10 @@ impl Cluster {
             control.is_none() || !self.selection.failed_sync,
             "this control causes its own faults: omit --failed-sync"
         );
+        ensure!(
+            !skips_flush || self.store != Some(Store::Default),
+            "the example skips only the flushes of Flatfs: omit --store, or use --control swallowed-syncs"
+        );
         ensure!(program.is_none() || self.choice.programs.is_none(), "give either a PROGRAM or --programs");
         let example = if protocol == Protocol::Blocks { "block_fault_test" } else { "fault_test" };
         let run = RaftProgram {
@@ -260,6 +269,7 @@ impl Cluster {
             old_program: self.old_program.clone(),
             protocol,
             transport: self.transport,
+            store: self.store.unwrap_or(if skips_flush { Store::Flatfs } else { Store::Default }),
             seed: self.seed,
             time: self.time(),
             cuts_power: self.selection.power_cut,

@@ -82,7 +82,7 @@ pub(crate) fn cluster(workspace: &Workspace) -> Result<()> {
         .try_for_each(|kind| e2e(workspace, &format!("cluster --seed 1 {kind}")))?;
     e2e(workspace, "cluster --key-value --seconds 5")?;
     e2e(workspace, "cluster --raft-program --partitions --seconds 1")?;
-    ["--transport quic --seconds 1", "--transport tcp --seconds 1", "--control skipped-flush"]
+    ["--transport quic --seconds 1", "--transport tcp --store flatfs --seconds 1", "--control skipped-flush"]
         .into_iter()
         .try_for_each(|kind| e2e(workspace, &format!("cluster --block-program {kind}")))?;
     let mut over_tcp = command(workspace, "cluster --seed 1 --seconds 10 --faults kill")?;
@@ -100,7 +100,7 @@ pub(crate) fn upgrade(workspace: &Workspace) -> Result<()> {
     ] {
         run_whole(command(workspace, &format!("cluster {kind}"))?.arg("--old").arg(&old))?;
     }
-    let mut of_program = command(workspace, "cluster --block-program --seconds 1")?;
+    let mut of_program = command(workspace, "cluster --block-program --store flatfs --seconds 1")?;
     run_whole(of_program.arg("--old-program").arg(old.join("examples/block_fault_test")))
 }
 

@@ -17,6 +17,7 @@ pub(crate) struct RaftProgram {
     pub(crate) old_program: Option<PathBuf>,
     pub(crate) protocol: Protocol,
     pub(crate) transport: Option<Transport>,
+    pub(crate) store: Store,
     pub(crate) seed: u64,
     pub(crate) time: Duration,
     pub(crate) cuts_power: bool,
@@ -40,6 +41,24 @@ impl Transport {
         match self {
             Self::Quic => ["quic", "UDP"],
             Self::Tcp => ["tcp", "TCP"],
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Store {
+    /// What `DurableMember` chooses
+    Default,
+    /// `Flatfs`, with its list in a redb table
+    Flatfs,
+}
+
+impl Store {
+    /// The value of `STORE`.
+    const fn name(self) -> &'static str {
+        match self {
+            Self::Default => "default",
+            Self::Flatfs => "flatfs",
         }
     }
 }
@@ -116,6 +135,7 @@ impl RaftProgram {
         group.protocol = self.protocol;
         if self.protocol == Protocol::Blocks {
             group.environment.push(("TRANSPORT", self.transport.unwrap_or(Transport::Quic).names()[0].into()));
+            group.environment.push(("STORE", self.store.name().into()));
         }
         Ok(group)
     }

@@ -75,14 +75,14 @@ async fn serve(options: Options) -> Result<()> {
             ("count", System::CidBlocks(node)) => {
                 node.wait_for(|blocks| (blocks.missing_blocks()? == 0).then(|| blocks.count().to_string())).await?
             }
-            ("count", System::CidSegments(node)) => {
+            ("count", System::Durable(node)) => {
                 node.wait_for(|blocks| (blocks.missing_blocks()? == 0).then(|| blocks.count().to_string())).await?
             }
             ("count", System::Blocks(node)) => {
                 node.wait_for(|blocks| (blocks.missing_blocks()? == 0).then(|| blocks.count().to_string())).await?
             }
             (request, System::CidBlocks(node)) => raft::operate(node, request).await?,
-            (request, System::CidSegments(node)) => raft::operate(node, request).await?,
+            (request, System::Durable(node)) => raft::operate(node, request).await?,
             (request, System::Blocks(node)) => raft::operate(node, request).await?,
             (request, _) => bail!("`{request}` needs Raft"),
         };

@@ -6,11 +6,13 @@ use std::sync::Arc;
 use std::{env, thread};
 
 use anyhow::{Context, Result, anyhow, bail};
+use blockraft::DurableMember;
+use blockraft::blocks::DefaultStore;
 use blockraft_blocks::{Block, BlockStore, Lookup, Multihash};
 use blockraft_blocks_segment::SegmentStore;
 use blockraft_flatfs::Flatfs;
 use blockraft_raft::{App, NodeId, RaftNode};
-use blockraft_raft_blocks::{BlockNode, Blocks, ByMultihash, Cid, CidBlocks, CidCommand, CidStore, Command};
+use blockraft_raft_blocks::{BlockNode, Blocks, Cid, CidBlocks, CidCommand, CidStore, Command};
 use blockraft_table_redb::RedbTable;
 use blockraft_transport_quic::Quic;
 use bytes::Bytes;
@@ -44,13 +46,13 @@ enum Store {
     Flatfs,
     /// The segment store. With a log, `Blocks` replicates it
     Segments,
-    /// The segment store, which `CidBlocks` replicates
+    /// The segment store, which `CidBlocks` replicates: `DurableMember` with nothing replaced. It needs the file log
     CidSegments,
 }
 
 pub(crate) enum System {
     CidBlocks(RaftNode<CidBlocks<Flatfs>>),
-    CidSegments(RaftNode<CidBlocks<ByMultihash>>),
+    Durable(RaftNode<CidBlocks<DefaultStore>>),
     Blocks(RaftNode<Blocks>),
     Flatfs(Flatfs, mpsc::Sender<Put>),
     Segments(SegmentStore),
@@ -71,10 +73,8 @@ impl System {
             (Store::Segments, Some(log)) => {
                 Self::Blocks(replicate(Blocks::on_disk(Arc::new(segments()?), list()?)?, log, &options).await?)
             }
-            (Store::CidSegments, Some(log)) => {
-                let store = ByMultihash::new(Arc::new(segments()?)).with_label_file(path.join("OWNER"));
-                Self::CidSegments(replicate(CidBlocks::on_disk(store, list()?)?, log, &options).await?)
-            }
+            (Store::CidSegments, Some(Log::File)) => Self::Durable(start_durable(&options).await?),
+            (Store::CidSegments, Some(Log::Redb | Log::Rocksdb)) => bail!("--store cid-segments needs --log file"),
             (Store::Flatfs, None) => {
                 let store = Flatfs::open(&path)?;
                 let (sender, puts) = mpsc::channel(BATCH_BLOCKS_MAX);
@@ -93,7 +93,7 @@ impl System {
             Self::CidBlocks(node) => {
                 node.append_entry(CidCommand::put(raw_cid(multihash)?, bytes)?).await?;
             }
-            Self::CidSegments(node) => {
+            Self::Durable(node) => {
                 node.append_entry(CidCommand::put(raw_cid(multihash)?, bytes)?).await?;
             }
             Self::Blocks(node) => {
@@ -116,7 +116,7 @@ impl System {
     pub(crate) async fn get(&self, multihash: Multihash) -> Result<Option<Bytes>> {
         let block = match self {
             Self::CidBlocks(node) => return Ok(node.get(&raw_cid(multihash)?).await?),
-            Self::CidSegments(node) => return Ok(node.get(&raw_cid(multihash)?).await?),
+            Self::Durable(node) => return Ok(node.get(&raw_cid(multihash)?).await?),
             Self::Blocks(node) => node.read(|blocks| blocks.fetch(multihash)).await?.await?,
             Self::Flatfs(store, _) => {
                 let bytes = store.get(&raw_cid(multihash)?).await.map_err(|error| anyhow!(error))?;
@@ -132,11 +132,21 @@ impl System {
     }
 }
 
-async fn replicate<A: App>(app: A, log: Log, options: &Options) -> Result<RaftNode<A>> {
-    let quic = Quic::from_secret(env::var("SECRET").context("set SECRET to the group's secret")?)?;
+async fn start_durable(options: &Options) -> Result<RaftNode<CidBlocks<DefaultStore>>> {
+    let member = DurableMember::new(&options.dir, quic()?);
+    let id = NodeId(options.id);
     let members = options.members.as_deref().unwrap_or_default();
-    let builder = RaftNode::builder(NodeId(options.id), app).members(members).transport(quic);
+    Ok(if options.id <= FIRST_MEMBERS { member.create(id, members).await? } else { member.join(id, members).await? })
+}
+
+async fn replicate<A: App>(app: A, log: Log, options: &Options) -> Result<RaftNode<A>> {
+    let members = options.members.as_deref().unwrap_or_default();
+    let builder = RaftNode::builder(NodeId(options.id), app).members(members).transport(quic()?);
     log.start(builder, options.dir.join("raft")).await
+}
+
+fn quic() -> Result<Quic> {
+    Ok(Quic::from_secret(env::var("SECRET").context("set SECRET to the group's secret")?)?)
 }
 
 /// Group commit: without a log, a put is durable only after a flush, which all waiting puts share.
@@ -162,3 +172,6 @@ fn raw_cid(multihash: Multihash) -> Result<Cid> {
 const RAW_CID_PREFIX: &[u8] = &[0x01, 0x55];
 
 const BATCH_BLOCKS_MAX: usize = 1_024;
+
+/// A member with a higher id joins a group that exists.
+const FIRST_MEMBERS: u64 = 3;

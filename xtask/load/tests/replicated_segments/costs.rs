@@ -67,8 +67,7 @@ async fn a_put_takes_one_sync_of_each_log_and_is_readable_while_the_stores_are_b
         assert!(matches!(member.store.take_calls().writes, 1 | 2));
         assert_eq!(member.store.segments.count().await.unwrap(), 1 + PUTS as u64);
     }
-    // RocksDB aborts a process that exits while it closes. A single voter shuts down without a handover, which could last
-    // for an election timeout.
+    // A single voter shuts down without a handover, which could last for an election timeout.
     for id in [2, 3] {
         soon(members[0].node.remove_member(NodeId(id))).await.unwrap();
     }

@@ -1,7 +1,8 @@
-//! The segment store under `CidBlocks`, as the guide and the example `block_member` use it.
+//! The segment store under `CidBlocks`, with its list in an `LsmTable`: the parts that `DurableMember` chooses.
 #![cfg(test)]
 
 mod costs;
+mod faults;
 mod member;
 mod restarts;
 mod suite;

@@ -4,13 +4,13 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use blockraft::blocks::LsmTable;
 use blockraft_blocks::BlockStore;
 use blockraft_blocks_segment::{Options, SegmentStore};
 use blockraft_log::{FaultyLog, LogFaults};
 use blockraft_log_file::FileLog;
 use blockraft_raft::{App, Network, NodeId, RaftConfig, RaftNode};
 use blockraft_raft_blocks::{ByMultihash, CidBlocks};
-use blockraft_table_redb::RedbTable;
 use tokio::time::timeout;
 
 pub(crate) fn open_segments(directory: &Path) -> SegmentStore {
@@ -22,23 +22,25 @@ pub(crate) fn adapt(directory: &Path, store: Arc<dyn BlockStore>) -> ByMultihash
 }
 
 pub(crate) fn blocks(directory: &Path, store: Arc<dyn BlockStore>) -> CidBlocks<ByMultihash> {
-    let list = RedbTable::open(directory.join("raft/blocks.redb")).unwrap();
+    let list = LsmTable::open(directory.join("raft/table")).unwrap();
     CidBlocks::on_disk(adapt(directory, store), list).unwrap()
 }
 
 /// Member 1 bootstraps the group, and any other waits to be added.
-///
-/// A member that starts waits only for the jitter of its election timeout. So member 1 is elected at once, and for good.
 pub(crate) async fn start<A: App>(id: u64, app: A, directory: &Path, network: &Network, log: LogFaults) -> RaftNode<A> {
-    let hour = Duration::from_secs(3_600);
-    let config = RaftConfig::default()
-        .with_election_timeout_min(hour)
-        .with_election_timeout_max(hour + Duration::from_millis(100))
-        .with_request_timeout(WATCHDOG);
     let members = Vec::from_iter((1..=id).map(|id| format!("{id}=host:{id}")));
-    let builder = RaftNode::builder(NodeId(id), app).members(members.join(",")).config(config);
+    let builder = RaftNode::builder(NodeId(id), app).members(members.join(",")).config(stable_leader());
     let builder = builder.on_disk(directory.join("raft"), |path| Ok(FaultyLog::new(FileLog::open(path)?, log)));
     builder.transport(network.clone()).start().await.unwrap()
+}
+
+/// A member that starts waits only for the jitter of its election timeout. So the first member is elected at once, and for good.
+pub(crate) fn stable_leader() -> RaftConfig {
+    let hour = Duration::from_secs(3_600);
+    RaftConfig::default()
+        .with_election_timeout_min(hour)
+        .with_election_timeout_max(hour + Duration::from_millis(100))
+        .with_request_timeout(WATCHDOG)
 }
 
 /// Waits until the member's store has all blocks.

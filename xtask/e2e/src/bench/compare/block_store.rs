@@ -33,7 +33,7 @@ use crate::bench::stage::{FILL_BYTES, LOAD_TIME_MAX, Stage};
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Block store (--only block-store)")]
 pub(crate) struct BlockStore {
-    /// Measure these systems [default: file,segments-file,redb,etcd,plain-flatfs,plain-segments]
+    /// Measure these systems [default: default,file,redb,etcd,plain-flatfs,plain-segments]
     #[arg(long, value_enum, value_delimiter = ',')]
     pub(crate) store_systems: Vec<System>,
 
