@@ -11,7 +11,7 @@ use std::{env, fs, io, net::SocketAddr, path::Path, sync::Arc, thread};
 
 use anyhow::{Context, Error, Result, bail};
 use blockraft::blocks::segment::{Options, SegmentStore};
-use blockraft::blocks::{Bytes, Cid, CidBlocks, CidCommand, CidStore, DefaultStore, Flatfs, RedbTable, StoreResult};
+use blockraft::blocks::{ByMultihash, Bytes, Cid, CidBlocks, CidCommand, CidStore, Flatfs, RedbTable, StoreResult};
 use blockraft::log::{FileLog, RedbLog};
 use blockraft::quic::Quic;
 use blockraft::transport::{Binding, Transport, TransportOpener};
@@ -37,13 +37,13 @@ async fn main() -> Result<()> {
     }
 }
 
-/// The default log, table and store. The program opens the store itself, because `stored` reads it directly.
+/// The default log and table, and the segment store. The program opens that itself, because `stored` reads it directly.
 async fn run_durable_member(id: NodeId, directory: &Path, members: &str, transport: ChosenTransport) -> Result<()> {
     let (sender, store) = oneshot::channel();
-    let open_store = move |path: &Path| -> StoreResult<DefaultStore> {
+    let open_store = move |path: &Path| -> StoreResult<ByMultihash> {
         // With small segments, faults also hit the change from one to the next.
         let options = Options { segment_bytes_max: 1 << 20, extent_bytes: 128 << 10, ..Options::default() };
-        let store = DefaultStore::new(Arc::new(SegmentStore::open(path, options)?)).with_label_file(path.join("OWNER"));
+        let store = ByMultihash::new(Arc::new(SegmentStore::open(path, options)?)).with_label_file(path.join("OWNER"));
         let _start_may_be_cancelled = sender.send(store.clone());
         Ok(store)
     };

@@ -7,7 +7,7 @@ use std::{env, io};
 use anyhow::{Context, Error, Result};
 use blockraft::blobs::Blobs;
 use blockraft::blocks::segment::{Options, SegmentStore};
-use blockraft::blocks::{BlockStore, CidStore, DefaultStore};
+use blockraft::blocks::{BlockStore, ByMultihash, CidStore};
 use blockraft::quic::Quic;
 use blockraft::{DurableMember, NodeId};
 use clap::Args;
@@ -71,7 +71,7 @@ pub(crate) async fn serve(options: MemberOptions, seed: u64) -> Result<()> {
 
 async fn fill_store(path: &Path, inputs: Inputs, blocks: u64) -> Result<()> {
     let segments = Arc::new(SegmentStore::open(path, Options::default())?);
-    let store = DefaultStore::new(segments.clone());
+    let store = ByMultihash::new(segments.clone());
     for numbers in parts(blocks, BATCH_BLOCKS) {
         let batch = numbers.map(|number| inputs.mixed_block(number)).map(|bytes| (raw_cid(&bytes), bytes));
         store.put_many(&Vec::from_iter(batch)).await.map_err(Error::from_boxed)?;

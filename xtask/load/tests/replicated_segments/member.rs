@@ -10,7 +10,7 @@ use blockraft_blocks_segment::{Options, SegmentStore};
 use blockraft_log::{FaultyLog, LogFaults};
 use blockraft_log_file::FileLog;
 use blockraft_raft::{App, Network, NodeId, RaftConfig, RaftNode};
-use blockraft_raft_blocks::{ByMultihash, CidBlocks};
+use blockraft_raft_blocks::{ByMultihash, CidBlocks, CidStore};
 use tokio::time::timeout;
 
 pub(crate) fn open_segments(directory: &Path) -> SegmentStore {
@@ -44,7 +44,7 @@ pub(crate) fn stable_leader() -> RaftConfig {
 }
 
 /// Waits until the member's store has all blocks.
-pub(crate) async fn stored(node: &RaftNode<CidBlocks<ByMultihash>>) {
+pub(crate) async fn stored<S: CidStore>(node: &RaftNode<CidBlocks<S>>) {
     soon(node.wait_for(|blocks| blocks.missing_blocks().filter(|missing| *missing == 0))).await.unwrap();
 }
 
