@@ -29,9 +29,9 @@
 //!
 //! 1. Opening reads only the manifest, the filters and the indexes, also after a crash.
 //! 2. Reads don't wait for a batch, a flush or a compaction.
-//! 3. Every byte has a checksum, which is verified whenever it is read from a file. Damage, including a missing file, is
-//!    an [`io::Error`](std::io::Error) of kind `InvalidData`, from each call that needs the damaged part. If a compaction
-//!    finds it, all later writes and flushes fail.
+//! 3. Every byte has a checksum, which is verified whenever it is read from a file. Damage, including a missing file,
+//!    is an [`io::Error`](std::io::Error) of kind `InvalidData`, from each call that needs the damaged part. If a
+//!    compaction finds it, all later writes and flushes fail.
 //! 4. Reopening after a failed flush is safe, because a file whose sync failed is never read.
 //! 5. A compaction needs free space for about one file per run, and a file takes at most 8 MiB plus its last entry and
 //!    its index, or less on a volume under 4 GiB. Compaction pauses when the volume is nearly full, unless it frees
@@ -52,12 +52,12 @@
 //!   the next buffer fills meanwhile. A batch is never split;
 //! - one file that is being written.
 //!
-//! A flush takes four syncs, and may first wait for a compaction to finish one file. If compaction falls behind, flushes
-//! take over some of its work.
+//! A flush takes four syncs, and may first wait for a compaction to finish one file. If compaction falls behind,
+//! flushes take over some of its work.
 //!
 //! Overwritten and removed entries keep their space until a compaction reaches them. All files are compacted when the
-//! newer runs outgrow the oldest, when a quarter of the entries are tombstones, when scans keep skipping removed entries,
-//! and by `count_reusable_space`. A view keeps its files and write buffers until it is dropped.
+//! newer runs outgrow the oldest, when a quarter of the entries are tombstones, when scans keep skipping removed
+//! entries, and by `count_reusable_space`. A view keeps its files and write buffers until it is dropped.
 
 mod block;
 mod buffer;

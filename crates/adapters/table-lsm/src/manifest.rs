@@ -1,7 +1,7 @@
 //! The manifest: the list of runs. Replacing it is the only way in which the stored table changes.
 //!
-//! It is [`MAGIC`], the format version, the number of runs, each run, and a checksum of all that. A run is the number of
-//! its slices, and for each slice its file's description and its bounds.
+//! It is [`MAGIC`], the format version, the number of runs, each run, and a checksum of all that. A run is the number
+//! of its slices, and for each slice its file's description and its bounds.
 
 use std::io;
 use std::sync::Arc;

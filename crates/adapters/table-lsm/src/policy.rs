@@ -51,6 +51,7 @@ pub(crate) fn has_space_for_step(space: TableDiskSpace, file_bytes: usize, input
 /// Each slice takes space in every manifest, so the number of those that range removals have split off is limited.
 const SPLITS_MAX: usize = 1024;
 const FILE_BYTES_MIN: usize = 64 << 10;
-/// The reserve is a quarter of what a replicated block list keeps free, so compactions continue after it refuses writes.
+/// The reserve is a quarter of what a replicated block list keeps free, so compactions continue after it refuses
+/// writes.
 const RESERVE_MIN: u64 = 8 << 20;
 const RESERVE_MAX: u64 = 256 << 20;
