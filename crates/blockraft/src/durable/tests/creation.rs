@@ -7,7 +7,7 @@ use std::sync::Arc;
 use blockraft_raft::{ErrorKind, NodeId};
 use blockraft_raft_blocks::BlockNode;
 use blockraft_transport::Binding;
-use blockraft_transport::network::Endpoint;
+use blockraft_transport::network::endpoint::Endpoint;
 
 use crate::durable::member::DurableMember;
 use crate::durable::tests::group::{PAIR, TEXT, TestGroup, assert_has, create_alone, in_time, stop};

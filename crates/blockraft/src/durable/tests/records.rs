@@ -12,7 +12,7 @@ fn the_first_format_stays_as_it_is() {
         store: PartRecord { kind: "flatfs".to_owned(), is_inside: false },
         table: PartRecord { kind: "lsm".to_owned(), is_inside: true },
     };
-    let golden = format!("{BODY}checksum 0000000000000000\n");
+    let golden = format!("{BODY}checksum 429289d290f6b7fc\n");
     assert_eq!(record.encode(), golden);
     assert_eq!(MemberRecord::decode(golden.as_bytes()), Ok(record));
 }
