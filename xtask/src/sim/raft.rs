@@ -59,7 +59,8 @@ fn first_seed(text: &str) -> Result<u64, ParseIntError> {
     if text == "random" { Ok(RandomState::new().hash_one(()) % 1_000_000_000) } else { text.parse() }
 }
 
-const TESTS: [&str; 5] = [
+const TESTS: [&str; 6] = [
+    "tests::simulation::no_fault_breaks_a_reference_leaks_a_chunk_or_repeats_a_call",
     "tests::simulation::groups_survive_faults_while_they_are_created_moved_and_deleted",
     "tests::service::generated_workloads_get_their_service",
     "simulation::tests::chosen_seeds_violate_no_invariant",

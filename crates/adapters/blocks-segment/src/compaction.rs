@@ -33,7 +33,8 @@ use crate::segments::{FileHandleAvailability, IndexFlushOutcome, Segments};
 /// How much dead space makes a segment worth compacting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CompactionThreshold {
-    /// At least half of the segment is dead. Used for background compaction.
+    /// At least half of the segment is dead; the active segment needs 32 MiB of dead records too. Used for background
+    /// compaction.
     Lazy,
     /// At least a tenth of the segment is dead; the active segment is a candidate too. Used when space is short, or on
     /// request.
@@ -185,9 +186,17 @@ impl Segments {
             (CompactionThreshold::Lazy, Some(_)) if self.space.sealed_bytes() / 2 < live_bytes => 100,
             (CompactionThreshold::Lazy, _) => 50,
         };
-        let active = (threshold == CompactionThreshold::Thorough && self.active.records() > 0)
-            .then(|| (self.active.number(), self.active.record_bytes()));
+        let is_candidate = threshold == CompactionThreshold::Thorough || self.has_large_dead_active_segment();
+        let active =
+            (is_candidate && self.active.records() > 0).then(|| (self.active.number(), self.active.record_bytes()));
         self.space.worth_emptying(least_percent, active)
+    }
+
+    /// Whether the active segment has so many deleted blocks that their space shouldn't wait until it is full. A store
+    /// with a size limit has small segments anyway.
+    fn has_large_dead_active_segment(&self) -> bool {
+        let live_bytes = self.space.usage(self.active.number()).map_or(0, |usage| usage.live_bytes);
+        self.size_limit.is_none() && self.active.record_bytes().saturating_sub(live_bytes) >= ACTIVE_DEAD_BYTES_MIN
     }
 
     /// Lists the records of a sealed segment. Returns `None` if part of the segment can't be read: that part might
@@ -352,3 +361,6 @@ const THOROUGH_PERCENT: u64 = 10;
 // The padding that aligns group commits to pages counts as dead bytes, so its share must stay below the compaction
 // threshold. Otherwise a segment of fresh copies would qualify for compaction again, forever.
 const _: () = assert!(THOROUGH_PERCENT * crate::active::BATCH_PER_PADDING_MIN > 100);
+
+/// The dead bytes from which background compaction considers the active segment.
+const ACTIVE_DEAD_BYTES_MIN: u64 = 32 << 20;

@@ -1,6 +1,6 @@
 //! The table and its views.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
 use std::{fmt, fs, io, iter};
@@ -166,7 +166,15 @@ fn read_error(error: io::Error) -> ReadError {
 }
 
 fn cannot_open(directory: &Path) -> impl Fn(io::Error) -> io::Error {
-    move |error| io::Error::new(error.kind(), format!("can't open {}: {error}", directory.display()))
+    move |error| io::Error::new(error.kind(), OpenFailure { directory: directory.to_owned(), source: error })
+}
+
+/// Keeps the system's error as its source, since its code tells a bad sector from other failures.
+#[derive(Debug, thiserror::Error)]
+#[error("can't open {}: {source}", directory.display())]
+struct OpenFailure {
+    directory: PathBuf,
+    source: io::Error,
 }
 
 const BUFFER_BYTES: usize = 4 << 20;

@@ -1,6 +1,6 @@
 //! How a blob is cut into chunks and pages, and how those are named. All of this is part of the stored format.
 
-use blockraft_raft_blocks::{HashCode, HashedBlock, Multihash};
+use blockraft_raft_blocks::{BLOB_CHUNK_CODEC, HashCode, HashedBlock, Multihash};
 use bytes::{Bytes, BytesMut};
 use cid::Cid;
 
@@ -50,7 +50,7 @@ pub(crate) struct HashedPage(pub(crate) Vec<HashedBlock>);
 
 impl HashedPage {
     pub(crate) fn of_chunks(chunks: Vec<Bytes>) -> Self {
-        Self(HashedBlock::of_many(CHUNK_CODEC, chunks))
+        Self(HashedBlock::of_many(BLOB_CHUNK_CODEC, chunks))
     }
 
     pub(crate) fn of_bytes(bytes: &Bytes) -> Self {
@@ -81,12 +81,12 @@ pub(crate) fn sha256(bytes: &[u8]) -> Digest {
 }
 
 pub(crate) fn chunk_cid(digest: &Digest) -> Cid {
-    Cid::new_v1(CHUNK_CODEC, cid::multihash::Multihash::wrap(SHA2_256, digest).expect("a digest of 32 bytes fits"))
+    Cid::new_v1(BLOB_CHUNK_CODEC, cid::multihash::Multihash::wrap(SHA2_256, digest).expect("a digest of 32 bytes fits"))
 }
 
 /// The digest in `cid`, if that is the CID of a chunk.
 pub(crate) fn chunk_digest(cid: &Cid) -> Option<Digest> {
-    cid.hash().digest().try_into().ok().filter(|_| cid.codec() == CHUNK_CODEC && cid.hash().code() == SHA2_256)
+    cid.hash().digest().try_into().ok().filter(|_| cid.codec() == BLOB_CHUNK_CODEC && cid.hash().code() == SHA2_256)
 }
 
 /// The length of the chunk at `index` in a blob or page of `size` bytes.
@@ -109,6 +109,4 @@ pub(crate) fn chunk_bytes() -> u64 {
 
 pub(crate) const PAGE_CHUNKS: u64 = 8;
 
-/// From the private-use range of the multicodec table. A logic's hold on a raw block with the same bytes is a separate hold.
-const CHUNK_CODEC: u64 = 0x3b_10b5;
 const SHA2_256: u64 = 0x12;

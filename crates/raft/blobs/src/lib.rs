@@ -53,8 +53,6 @@
 //!
 //! - A name is any UTF-8 text of 1 to [`NAME_BYTES_MAX`] bytes, and its metadata has at most [`METADATA_BYTES_MAX`].
 //! - All keys that begin with `b"\xff\xffblobs/"` and all blocks with the codec `0x3b10b5` belong to this crate.
-//! - A group that [ignores codecs](blockraft_raft_blocks::BlockNode::ignore_codecs) can't tell a chunk from your logic's own block
-//!   with the same bytes. In such a group, a [`BlobLogic`] must not put or delete blocks itself. `BlockNode` is always safe.
 
 mod background;
 mod blobs;

@@ -70,3 +70,12 @@ impl HoldRules {
         Holds { by_cid: true, by_multihash: false, logic: logic.into_iter().collect() }
     }
 }
+
+/// The codec of the chunks of `blockraft-blobs`, from the private-use range of the multicodec table. A hold under it stays
+/// separate from the logic's other holds, even if the group ignores codecs.
+pub const BLOB_CHUNK_CODEC: u64 = 0x3b_10b5;
+
+/// Whether this is the [prefix](Key::split) of a CID with the codec [`BLOB_CHUNK_CODEC`].
+pub(crate) fn is_blob_chunk(prefix: &[u8]) -> bool {
+    postcard::from_bytes::<(u8, u64)>(prefix).is_ok_and(|fields| fields == (1, BLOB_CHUNK_CODEC))
+}

@@ -180,6 +180,8 @@ pub use cid_blocks::CidBlocks;
 pub use cid_command::{CidCommand, InvalidBlock, cid_of};
 pub use command::Command;
 pub use error::BlockError;
+#[doc(hidden)]
+pub use holds::BLOB_CHUNK_CODEC;
 pub use holds::BlockHolders;
 pub use state::calls::StateNode;
 #[doc(hidden)]

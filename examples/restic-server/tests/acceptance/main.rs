@@ -120,5 +120,4 @@ fn allocated_bytes(directory: &Path) -> u64 {
 }
 
 const STORE_DIRECTORY: &str = "store";
-/// More than a segment: the store doesn't compact the one that it is appending to.
-const LARGE_MIB: u64 = 280;
+const LARGE_MIB: u64 = 160;

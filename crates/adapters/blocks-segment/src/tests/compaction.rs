@@ -99,3 +99,21 @@ fn the_work_of_batches_and_steps_does_not_grow_with_the_number_of_segments() {
     };
     assert_eq!(ranks_computed(200), ranks_computed(10));
 }
+
+#[test]
+fn the_space_of_many_deleted_blocks_comes_back_before_their_segment_is_full() {
+    let options = Options { reserve_bytes: 0, ..Options::default() };
+    let mut segments = Segments::open(Arc::new(MemoryDisk::new(1)), Arc::new(MemoryTable::new()), options).unwrap();
+    let blocks = Vec::from_iter((0..34).map(|byte| Block::hash(HashCode::Sha2_256, vec![byte; 1 << 20])));
+    segments.write(&Vec::from_iter(blocks.iter().cloned().map(Write::Put))).unwrap();
+    let deletes = Vec::from_iter(blocks.iter().map(|block| Write::Delete(*block.multihash())));
+    segments.write(&deletes[..31]).unwrap();
+    assert!(!segments.has_compaction_due(CompactionThreshold::Lazy));
+
+    segments.write(&deletes[31..33]).unwrap();
+    while segments.has_compaction_due(CompactionThreshold::Lazy) {
+        segments.compact(CompactionThreshold::Lazy).unwrap();
+    }
+    assert_eq!(segments.status().segments_removed, 1);
+    assert_eq!(segments.reader().get(blocks[33].multihash()).unwrap(), Lookup::Present(blocks[33].clone()));
+}

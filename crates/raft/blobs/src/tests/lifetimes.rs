@@ -4,6 +4,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use blockraft_raft::{ErrorKind, Network, NodeId};
+use blockraft_raft_blocks::{BlockNode, StateNode, cid_of};
 use futures::{StreamExt, TryStreamExt};
 use tokio::time::{sleep, timeout};
 
@@ -11,7 +12,7 @@ use crate::command::BlobAction;
 use crate::error::BlobError;
 use crate::options::Condition::{Always, IfAbsent};
 use crate::tests::CHUNK_BYTES;
-use crate::tests::group::{Fault, Group, SECOND, in_pieces, random_bytes, read, until};
+use crate::tests::group::{Fault, Group, SECOND, TestCommand, in_pieces, random_bytes, read, until};
 
 /// Applies `fault` to the next change of a name at member 1.
 fn fail_next_change(group: &Group, fault: Fault) {
@@ -194,4 +195,20 @@ async fn the_background_task_keeps_neither_a_member_nor_its_store() {
     group.nodes.remove(&2);
     group.handles.remove(&2);
     until(async || Arc::strong_count(&group.machines[&2].store.blocks) == 1).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_logic_that_deletes_equal_bytes_frees_no_chunk_in_a_group_that_ignores_codecs() {
+    let group = Group::with_tiny_chunks().await;
+    let node = &group.nodes[&1];
+    node.ignore_codecs().await.unwrap();
+    let cid = cid_of(0x55, b"ab");
+    node.execute_with(TestCommand::PutBlocks, [(cid, "ab")]).await.unwrap().unwrap();
+    group[1].put("a", "ab", Always).await.unwrap();
+    node.execute(TestCommand::DeleteBlock(cid.to_bytes())).await.unwrap().unwrap();
+    assert_eq!(read(&group[2], "a").await, "ab");
+
+    node.execute_with(TestCommand::PutBlocks, [(cid, "ab")]).await.unwrap().unwrap();
+    group[1].delete("a", Always).await.unwrap();
+    assert_eq!(node.get(&cid).await.unwrap().unwrap(), "ab");
 }

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use crate::holds::{HoldRules, Holder, Holds};
+use crate::holds::{HoldRules, Holder, Holds, is_blob_chunk};
 use crate::key::Key;
 use crate::list::edits::ListEdit;
 use crate::list::{BlockList, ListRules};
@@ -70,7 +70,11 @@ impl ListRules {
                 left.by_cid &= listed != key && !self.ignores_codecs;
                 left.by_multihash = false;
             }
-            Holder::Logic => left.logic.retain(|prefix| prefix != key.split().0 && !self.ignores_codecs),
+            Holder::Logic => {
+                let own = key.split().0;
+                let is_alias = |prefix: &[u8]| self.ignores_codecs && is_blob_chunk(prefix) == is_blob_chunk(own);
+                left.logic.retain(|prefix| prefix != own && !is_alias(prefix));
+            }
         }
         left
     }
