@@ -8,7 +8,8 @@ mod memory;
 mod streaming;
 mod traits;
 
+pub(crate) use blockraft_platform::are_too_many_open;
 pub use directory::DirectoryDisk;
 pub use memory::{DiskCounters, MemoryDisk, SyncBehavior};
+pub(crate) use traits::is_full;
 pub use traits::{Disk, DiskFile};
-pub(crate) use traits::{are_too_many_open, is_full};

@@ -47,6 +47,13 @@ impl<K: Copy + Eq + Hash, V: Clone> Cache<K, V> {
         self.young_weight -= self.young.remove(&key).as_ref().map_or(0, self.weigh);
         self.old.remove(&key);
     }
+
+    /// Removes one entry, if possible of the old generation. Returns false if the cache is empty.
+    pub(crate) fn evict(&mut self) -> bool {
+        let Some(key) = self.old.keys().chain(self.young.keys()).next().copied() else { return false };
+        self.remove(key);
+        true
+    }
 }
 
 #[cfg(test)]

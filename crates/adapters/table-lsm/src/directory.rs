@@ -6,7 +6,9 @@ use std::io::{self, Write};
 use std::path::{self, Path, PathBuf};
 use std::sync::Arc;
 
-use blockraft_platform::{DataPathGuard, FileExt, LockFile, VolumeSpace, sync_directory, sync_with_ancestors};
+use blockraft_platform::{
+    DataPathGuard, FileExt, LockFile, VolumeSpace, are_too_many_open, sync_directory, sync_with_ancestors,
+};
 use blockraft_table::TableDiskSpace;
 use parking_lot::Mutex;
 
@@ -42,6 +44,16 @@ impl LockedDirectory {
     fn path_of(&self, name: FileName) -> PathBuf {
         self.path.join(name.to_string())
     }
+
+    /// Runs `open`, which opens a file. While too many files are open, closes a cached one and retries.
+    fn open_evicting<T>(&self, open: impl Fn() -> io::Result<T>) -> io::Result<T> {
+        loop {
+            let opened = open();
+            if !opened.as_ref().is_err_and(are_too_many_open) || !self.open_files.lock().evict() {
+                return opened;
+            }
+        }
+    }
 }
 
 impl Storage for LockedDirectory {
@@ -50,9 +62,15 @@ impl Storage for LockedDirectory {
     }
 
     fn create(&self, name: FileName, bytes: &[u8]) -> io::Result<()> {
-        let mut file = File::create(self.path_of(name))?;
+        let create = || File::options().read(true).write(true).create(true).truncate(true).open(self.path_of(name));
+        let mut file = self.open_evicting(create)?;
         file.write_all(bytes)?;
-        file.sync_all()
+        file.sync_all()?;
+        // Keep the file open, so that the table has a descriptor when the process reaches its limit.
+        if matches!(name, FileName::Sorted(_)) {
+            self.open_files.lock().insert(name, Arc::new(file));
+        }
+        Ok(())
     }
 
     fn read(&self, name: FileName) -> io::Result<Vec<u8>> {
@@ -64,7 +82,7 @@ impl Storage for LockedDirectory {
         if let Some(file) = cached {
             return file.read_exact_at(buffer, offset);
         }
-        let file = Arc::new(File::open(self.path_of(name))?);
+        let file = Arc::new(self.open_evicting(|| File::open(self.path_of(name)))?);
         self.open_files.lock().insert(name, Arc::clone(&file));
         file.read_exact_at(buffer, offset)
     }
@@ -80,7 +98,7 @@ impl Storage for LockedDirectory {
     }
 
     fn sync(&self) -> io::Result<()> {
-        sync_directory(&self.path)
+        self.open_evicting(|| sync_directory(&self.path))
     }
 
     fn space(&self) -> Option<TableDiskSpace> {

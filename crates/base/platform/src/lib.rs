@@ -31,6 +31,7 @@ mod errno;
 #[cfg(windows)]
 mod file_ext;
 mod lock_file;
+mod open_files;
 mod space;
 
 #[cfg(unix)]
@@ -44,6 +45,7 @@ pub use errno::Errno;
 #[cfg(windows)]
 pub use file_ext::FileExt;
 pub use lock_file::LockFile;
+pub use open_files::are_too_many_open;
 #[cfg(unix)]
 pub use rustix::io::Errno;
 pub use space::{VolumeSpace, allocate, allocated_bytes, is_allocated};

@@ -5,8 +5,6 @@ use std::io;
 use std::num::NonZeroU32;
 use std::sync::Arc;
 
-use blockraft_platform::Errno;
-
 /// A directory.
 ///
 /// Creating, renaming or removing a file is durable only after [`sync_directory`](Self::sync_directory). Until then, a
@@ -167,12 +165,6 @@ fn write_each(file: &(impl DiskFile + ?Sized), parts: &[&[u8]], mut offset: u64)
         offset += part.len() as u64;
     }
     Ok(())
-}
-
-/// Whether the process, or the whole system, is at its limit of open files. The condition is temporary.
-pub(crate) fn are_too_many_open(error: &io::Error) -> bool {
-    let code = error.raw_os_error();
-    code == Some(Errno::MFILE.raw_os_error()) || code == Some(Errno::NFILE.raw_os_error())
 }
 
 /// Whether the file system has no space, or the user's quota is used up.
