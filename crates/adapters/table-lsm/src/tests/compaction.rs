@@ -11,7 +11,7 @@ use crate::storage::Storage;
 use crate::table::LsmTable;
 use crate::tests::disk::{Disk, SMALL};
 use crate::tests::inputs::{ALL, content, finish_compactions, hashed_key, removals, save, sets};
-use crate::tree::{RUNS_WITHOUT_BACKPRESSURE, TreeSizes};
+use crate::tree::{CompactionStatus, RUNS_WITHOUT_BACKPRESSURE, TreeSizes};
 
 #[test]
 fn random_keys_are_rewritten_a_few_times_and_absent_ones_read_almost_nothing() {
@@ -158,6 +158,31 @@ fn a_table_opens_on_a_full_volume() {
     save(&table, WriteBatch { changes: vec![Change::RemoveRange { first: vec![255, 255], end: vec![255; 3] }] });
     assert_eq!(content(&table).unwrap().len(), 10);
     assert_eq!(disk.list().unwrap(), names);
+}
+
+#[test]
+fn removing_small_entries_does_not_rewrite_large_ones() {
+    let disk = Disk::default();
+    let table = disk.table_with(LARGE).unwrap();
+    save(&table, sets(0..40, 50_000));
+    let written_bytes = disk.state().written_bytes;
+    save(&table, sets(100..150, 1));
+    save(&table, removals(100..150));
+    finish_compactions(&table);
+    assert!(disk.state().written_bytes < written_bytes + 50_000);
+    save(&table, removals(0..20));
+    finish_compactions(&table);
+    assert!(disk.state().used_bytes() < 21 * 50_000);
+}
+
+#[test]
+fn a_few_wasteful_scans_do_not_rewrite_large_entries() {
+    let table = Disk::default().table_with(LARGE).unwrap();
+    save(&table, sets(0..40, 50_000));
+    let runs = table.tree.latest();
+    let is_due_after = |scans| (0..scans).any(|_| table.tree.count_skipped(&runs, 1000) == CompactionStatus::Due);
+    assert!(!is_due_after(10));
+    assert!(is_due_after(100));
 }
 
 fn on_small_volume() -> (Disk, LsmTable) {
