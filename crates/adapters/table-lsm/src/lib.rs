@@ -56,8 +56,9 @@
 //! flushes take over some of its work.
 //!
 //! Overwritten and removed entries keep their space until a compaction reaches them. All files are compacted when the
-//! newer runs outgrow the oldest, when a quarter of the entries are tombstones, when scans keep skipping removed
-//! entries, and by `count_reusable_space`. A view keeps its files and write buffers until it is dropped.
+//! newer runs outgrow the oldest, when a quarter of the entries are tombstones that may hide an eighth of the bytes,
+//! when scans keep skipping removed entries, and by `count_reusable_space`. A view keeps its files and write buffers
+//! until it is dropped.
 
 mod block;
 mod buffer;

@@ -25,7 +25,7 @@ pub(crate) struct MergeStep {
 pub(crate) fn merge_step(
     inputs: &[Run],
     file_bytes: usize,
-    is_needed: impl Fn(&[u8]) -> bool,
+    mut is_needed: impl FnMut(&[u8]) -> bool,
 ) -> io::Result<MergeStep> {
     let slices = || inputs.iter().flat_map(Run::slices);
     let first = slices().map(|slice| &slice.first).min().cloned().unwrap_or_default();

@@ -20,8 +20,9 @@ pub(crate) fn tier_start(runs: &[Run], small_bytes: usize) -> Option<usize> {
     start
 }
 
-/// Whether so much of the table may be overwritten or removed that all runs should be merged.
-pub(crate) fn is_full_compaction_due(runs: &[Run], small_bytes: usize) -> bool {
+/// Whether so much of the table may be overwritten or removed that all runs should be merged. Tombstones hide at
+/// most `hidden_bytes_max`.
+pub(crate) fn is_full_compaction_due(runs: &[Run], small_bytes: usize, hidden_bytes_max: usize) -> bool {
     let Some(oldest) = runs.first() else { return false };
     let bytes: usize = runs.iter().map(Run::bytes).sum();
     let newer_bytes = bytes - oldest.bytes();
@@ -30,7 +31,7 @@ pub(crate) fn is_full_compaction_due(runs: &[Run], small_bytes: usize) -> bool {
     let splits: usize = runs.iter().map(|run| run.slices().len() - run.files().count()).sum();
     newer_bytes > oldest.bytes().max(small_bytes)
         || removed_bytes > (bytes / 2).max(small_bytes)
-        || (tombstones > count_entries(runs) / 4 && bytes > small_bytes)
+        || (tombstones > count_entries(runs) / 4 && bytes > small_bytes && hidden_bytes_max > bytes / 8)
         || splits > SPLITS_MAX
 }
 

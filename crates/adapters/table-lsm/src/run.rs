@@ -121,6 +121,13 @@ pub(crate) fn may_contain(runs: &[Run], key: &[u8]) -> bool {
     runs.iter().any(|run| run.file_for(key, hash).is_some())
 }
 
+/// The size of the blocks of `runs` that may have an entry for `key`. Reads nothing from the disk.
+pub(crate) fn candidate_bytes(runs: &[Run], key: &[u8]) -> usize {
+    let hash = KeyHash::of(key);
+    let files = runs.iter().filter_map(|run| run.file_for(key, hash));
+    files.map(|file| file.index.blocks.position(file.index.blocks.find(key)).len()).sum()
+}
+
 /// The number of entries in the files of `runs`, including tombstones and hidden entries.
 pub(crate) fn count_entries(runs: &[Run]) -> usize {
     runs.iter().flat_map(Run::files).map(|file| file.index.entries).sum()

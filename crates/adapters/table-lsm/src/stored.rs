@@ -18,7 +18,7 @@ use crate::file::{BuiltFile, DiskFile, FileStore, SortedFile};
 use crate::manifest;
 use crate::merge::merge_step;
 use crate::policy::{file_bytes, has_space_for_step, is_full_compaction_due, tier_start};
-use crate::run::{FileSlice, Run, may_contain};
+use crate::run::{FileSlice, Run, candidate_bytes, may_contain};
 use crate::storage::{FileName, Storage, is_out_of_space};
 
 pub(crate) struct StoredRuns {
@@ -31,6 +31,8 @@ pub(crate) struct StoredRuns {
     /// Whether a compaction of all runs has begun since the last flush.
     is_fully_compacted: bool,
     is_full_compaction_requested: bool,
+    /// An upper bound on the size of the entries that tombstones hide, or `usize::MAX` if none is known.
+    hidden_bytes_max: usize,
     next_file_id: u64,
     file_bytes_max: usize,
 }
@@ -65,6 +67,7 @@ impl StoredRuns {
         }
         Ok(Self {
             store,
+            hidden_bytes_max: if runs.is_empty() { 0 } else { usize::MAX },
             runs,
             compactions: Vec::new(),
             is_fully_compacted: false,
@@ -85,7 +88,11 @@ impl StoredRuns {
         let mut inputs = buffer.runs.clone();
         while !inputs.iter().all(Run::is_empty) {
             let file_bytes = file_bytes(self.store.storage.space(), self.file_bytes_max);
-            let step = merge_step(&inputs, file_bytes, |key| may_contain(&runs, key))?;
+            let step = merge_step(&inputs, file_bytes, |key| {
+                let hidden_bytes = candidate_bytes(&runs, key);
+                self.hidden_bytes_max = self.hidden_bytes_max.saturating_add(hidden_bytes);
+                hidden_bytes > 0
+            })?;
             slices.extend(step.file.map(|file| self.write(file)).transpose()?);
             inputs = step.rest;
         }
@@ -114,6 +121,7 @@ impl StoredRuns {
             if start == 0 {
                 self.is_fully_compacted = true;
                 self.is_full_compaction_requested = false;
+                self.hidden_bytes_max = 0;
             }
             self.runs.insert(start, Run::default());
             self.compactions.push(start..self.runs.len());
@@ -144,6 +152,7 @@ impl StoredRuns {
     /// Forgets the unfinished compactions, so that the next one is chosen anew. Their finished steps remain.
     pub(crate) fn abandon_compactions(&mut self) {
         self.compactions.clear();
+        self.hidden_bytes_max = usize::MAX;
         self.is_fully_compacted = false;
         self.drop_empty_runs();
     }
@@ -153,7 +162,7 @@ impl StoredRuns {
         let small_bytes = self.file_bytes_max / SMALL_RUNS_PER_FILE;
         let idle = self.first_idle_run();
         let is_requested = self.is_full_compaction_requested && !self.runs.is_empty();
-        if idle == 0 && (is_requested || is_full_compaction_due(&self.runs, small_bytes)) {
+        if idle == 0 && (is_requested || is_full_compaction_due(&self.runs, small_bytes, self.hidden_bytes_max)) {
             return Some(0);
         }
         tier_start(&self.runs[idle..], small_bytes).map(|start| idle + start)

@@ -108,9 +108,8 @@ impl Tree {
     /// Records that a scan of `runs` passed entries without returning them. Once scans have wasted as much work as a
     /// compaction of all runs takes, this requests one.
     pub(crate) fn count_skipped(&self, runs: &[Run], entries: usize) -> CompactionStatus {
-        if entries < SKIPPED_ENTRIES_MIN
-            || self.skipped_entries.fetch_add(entries, Ordering::Relaxed) < 2 * count_entries(runs)
-        {
+        let cost = || count_entries(runs).max(runs.iter().map(Run::file_bytes).sum::<usize>() / BYTES_PER_ENTRY_COST);
+        if entries < SKIPPED_ENTRIES_MIN || self.skipped_entries.fetch_add(entries, Ordering::Relaxed) < 2 * cost() {
             return CompactionStatus::Idle;
         }
         self.skipped_entries.store(0, Ordering::Relaxed);
@@ -206,3 +205,5 @@ struct TreeLayers {
 pub(crate) const RUNS_WITHOUT_BACKPRESSURE: usize = 16;
 /// A scan that skips fewer entries isn't counted, since its seeks cost as much.
 const SKIPPED_ENTRIES_MIN: usize = 256;
+/// Rewriting this many bytes counts as much work as one entry.
+const BYTES_PER_ENTRY_COST: usize = 64;
