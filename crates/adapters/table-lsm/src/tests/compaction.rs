@@ -185,6 +185,21 @@ fn a_few_wasteful_scans_do_not_rewrite_large_entries() {
     assert!(is_due_after(100));
 }
 
+#[test]
+fn a_small_flush_does_little_of_a_compaction_backlog() {
+    let (disk, table) = on_small_volume();
+    for round in 0..40 {
+        let used_bytes = disk.state().used_bytes();
+        disk.state().foreign_bytes = VOLUME_BYTES - used_bytes - VOLUME_BYTES / 16;
+        save(&table, sets(round * 100..round * 100 + 100, 1000));
+    }
+    assert_eq!(table.tree.latest().len(), 40);
+    disk.state().foreign_bytes = 0;
+    let written_bytes = disk.state().written_bytes;
+    save(&table, sets(4000..4001, 1));
+    assert!(disk.state().written_bytes < written_bytes + 500_000);
+}
+
 fn on_small_volume() -> (Disk, LsmTable) {
     let disk = Disk::default();
     disk.state().volume_bytes = Some(VOLUME_BYTES);
