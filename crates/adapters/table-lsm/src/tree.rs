@@ -73,7 +73,7 @@ impl Tree {
     }
 
     /// Makes all earlier batches durable. If compaction has fallen behind, the caller then does one step for each
-    /// excess run, which slows writers down gradually.
+    /// excess run, up to a limit that grows with the flush. That slows writers down gradually.
     pub(crate) fn flush(&self) -> io::Result<CompactionStatus> {
         let mut stored = self.stored.lock();
         self.check()?;
@@ -84,7 +84,8 @@ impl Tree {
         stored.flush(&sealed).map_err(|error| self.fail(error))?;
         self.publish(&stored);
         let mut status = CompactionStatus::of(&stored);
-        for _ in RUNS_WITHOUT_BACKPRESSURE..stored.runs().len() {
+        let steps_max = STEPS_PER_BUFFER * (1 + sealed.bytes() / self.buffer_bytes);
+        for _ in (RUNS_WITHOUT_BACKPRESSURE..stored.runs().len()).take(steps_max) {
             if status == CompactionStatus::Due {
                 status = self.compact_locked(&mut stored);
             }
@@ -203,6 +204,8 @@ struct TreeLayers {
 }
 
 pub(crate) const RUNS_WITHOUT_BACKPRESSURE: usize = 16;
+/// A flush does at most this many compaction steps, and as many again for each full write buffer that it writes.
+const STEPS_PER_BUFFER: usize = 4;
 /// A scan that skips fewer entries isn't counted, since its seeks cost as much.
 const SKIPPED_ENTRIES_MIN: usize = 256;
 /// Rewriting this many bytes counts as much work as one entry.
