@@ -200,6 +200,17 @@ fn a_small_flush_does_little_of_a_compaction_backlog() {
     assert!(disk.state().written_bytes < written_bytes + 500_000);
 }
 
+#[test]
+fn small_runs_are_merged_on_a_nearly_full_volume() {
+    let (disk, table) = on_small_volume();
+    disk.state().foreign_bytes = VOLUME_BYTES - VOLUME_BYTES / 16;
+    for number in 0..20 {
+        save(&table, sets(number..number + 1, 100));
+        finish_compactions(&table);
+    }
+    assert!(table.tree.latest().len() <= 3);
+}
+
 fn on_small_volume() -> (Disk, LsmTable) {
     let disk = Disk::default();
     disk.state().volume_bytes = Some(VOLUME_BYTES);
