@@ -132,9 +132,12 @@ impl StoredRuns {
         let space = self.store.storage.space();
         let is_needed = |key: &[u8]| may_contain(&self.runs[..output], key);
         let step = merge_step(&self.runs[inputs.clone()], file_bytes(space, self.file_bytes_max), is_needed)?;
+        let is_last = step.rest.iter().all(Run::is_empty);
         let mut runs = self.runs.clone();
         if let Some(file) = step.file {
-            if space.is_some_and(|space| !has_space_for_step(space, file.bytes(), step.input_bytes)) {
+            // The last step deletes all its input files, so it may use the reserve however little it drops.
+            let input_bytes = if is_last { usize::MAX } else { step.input_bytes };
+            if space.is_some_and(|space| !has_space_for_step(space, file.bytes(), input_bytes)) {
                 return Err(io::Error::new(io::ErrorKind::StorageFull, "the volume has too little free space").into());
             }
             let slice = self.write(file)?;
@@ -142,7 +145,7 @@ impl StoredRuns {
         }
         runs[inputs].clone_from_slice(&step.rest);
         self.commit(runs)?;
-        if step.rest.iter().all(Run::is_empty) {
+        if is_last {
             self.compactions.pop();
             self.drop_empty_runs();
         }
