@@ -25,7 +25,7 @@ pub struct LsmTable {
     worker: BackgroundWorker,
     pub(crate) tree: Arc<Tree>,
     /// The earliest time at which `count_reusable_space` compacts again.
-    next_reclaim: Mutex<Option<Instant>>,
+    pub(crate) next_reclaim: Mutex<Option<Instant>>,
 }
 
 impl LsmTable {

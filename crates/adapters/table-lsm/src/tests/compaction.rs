@@ -211,6 +211,16 @@ fn small_runs_are_merged_on_a_nearly_full_volume() {
     assert!(table.tree.latest().len() <= 3);
 }
 
+#[test]
+fn reclaiming_space_does_not_wait_for_another_caller() {
+    let table = Disk::default().table().unwrap();
+    thread::scope(|scope| {
+        let _other_caller = table.next_reclaim.lock();
+        let caller = scope.spawn(|| table.count_reusable_space());
+        wait_until(|| caller.is_finished());
+    });
+}
+
 fn on_small_volume() -> (Disk, LsmTable) {
     let disk = Disk::default();
     disk.state().volume_bytes = Some(VOLUME_BYTES);
