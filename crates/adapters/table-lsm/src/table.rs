@@ -106,7 +106,8 @@ impl Table for LsmTable {
     /// No space inside the files is reusable, so this compacts all of them, which returns the space of flushed removals
     /// to the volume. It takes at most a tenth of the time, and reads and writes continue meanwhile.
     fn count_reusable_space(&self) {
-        let mut next_reclaim = self.next_reclaim.lock();
+        // A writer that calls this after its flush must not wait for the compaction of another caller.
+        let Some(mut next_reclaim) = self.next_reclaim.try_lock() else { return };
         let began = Instant::now();
         if next_reclaim.is_some_and(|next| began < next) {
             return;
