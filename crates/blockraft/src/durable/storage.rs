@@ -4,7 +4,7 @@ use std::io;
 use std::path::Path;
 
 use blockraft_log::Cause;
-use blockraft_raft::internal::{failed, lost};
+use blockraft_raft::internal::{failed, free_reserve_if_full, lost};
 use blockraft_raft::{Error, ErrorKind, NodeId};
 use blockraft_raft_blocks::{CidBlocks, CidStore};
 use blockraft_table::Table;
@@ -140,6 +140,8 @@ impl<S: CidStore> MemberStorage<S> {
         let _lock = directory.lock()?;
         let stored = self.check_intact(&directory, store_mode)?;
         let has_group = directory.has_group()?;
+        // The builder does this too late for the store, whose recovery may have to create a segment or flush its index.
+        free_reserve_if_full(directory.path());
         if matches!(directory.stage()?, CreationStage::Unconfirmed(_)) {
             directory.finish_creation()?;
         }

@@ -7,6 +7,6 @@ pub use crate::error::{failed, lost};
 pub use crate::member_list::parse as parse_members;
 pub use crate::schema::types::StoredType;
 pub use crate::storage::delays::StorageWorkKind;
-pub use crate::storage::directory::{LOCK, LOG};
+pub use crate::storage::directory::{LOCK, LOG, free_reserve_if_full};
 pub use crate::storage::inspection::{has_group, has_never_joined};
 pub use crate::tasks::ScopedTasks;

@@ -32,7 +32,7 @@ impl StorageDirectory {
             TryLockError::Error(error) => error,
         })?;
         remove_temporary_files(&path)?;
-        volume::release_reserve_if_full(&path.join(RESERVE));
+        free_reserve_if_full(&path);
         // Sync the directory: a killed process may have left an unsynced rename or removal, which a power failure could
         // still undo.
         sync_directory(&path)?;
@@ -76,6 +76,11 @@ impl FileStore for StorageDirectory {
         volume::keep_reserve(&self.path.join(RESERVE));
         volume::log_space(&self.log_path())
     }
+}
+
+/// Deletes the reserve in a member's `directory` if its volume is nearly full. The caller must hold the directory's lock.
+pub fn free_reserve_if_full(directory: &Path) {
+    volume::release_reserve_if_full(&directory.join(RESERVE));
 }
 
 /// Returns the member directory or store directory that contains `path`, or the database table at `path`, if there is
