@@ -1,11 +1,13 @@
 //! Retries, expiry, and transfers that run beside deletes.
 
 use core::time::Duration;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use blockraft_raft::{ErrorKind, Network, NodeId};
 use blockraft_raft_blocks::{BlockNode, StateNode, cid_of};
 use futures::{StreamExt, TryStreamExt};
+use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 
 use crate::command::BlobAction;
@@ -180,6 +182,26 @@ async fn an_idle_group_closes_its_leases_and_then_writes_nothing() {
     let applied = group.nodes[&1].stats().last_applied;
     sleep(SECOND * 100).await;
     assert_eq!(group.nodes[&1].stats().last_applied, applied);
+}
+
+#[tokio::test(start_paused = true)]
+async fn many_leases_are_renewed_and_closed_in_commands_of_limited_size() {
+    let group = Group::with_tiny_chunks().await;
+    let commands = Arc::new(Mutex::new(Vec::<[Vec<u64>; 2]>::new()));
+    let sent = Arc::clone(&commands);
+    group.plan_faults(1, move |action| {
+        if let BlobAction::Maintain { renew, close } = action {
+            sent.lock().push([renew.clone(), close.clone()]);
+        }
+        Fault::None
+    });
+    group[1].shared.leases.lock().transfers.extend(1..=5000_u64);
+    group[1].shared.leases.lock().closing.extend(5001..=10_000_u64);
+    sleep(SECOND * 15).await;
+    let lists = commands.lock().concat();
+    assert!(lists.iter().all(|leases| leases.len() <= 4096));
+    assert!(BTreeSet::from_iter(lists.concat()).into_iter().eq(1..=10_000_u64));
+    assert!(group[1].shared.leases.lock().closing.is_empty());
 }
 
 #[tokio::test(start_paused = true)]
