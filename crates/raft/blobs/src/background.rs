@@ -63,11 +63,19 @@ async fn maintain_leases(shared: &SharedBlobState) {
 
 async fn maintain(shared: &SharedBlobState, renew: Vec<u64>) -> Result<(), Error> {
     let close = Vec::from_iter(shared.leases.lock().closing.iter().copied());
-    if !renew.is_empty() || !close.is_empty() {
-        shared.member.execute(BlobAction::Maintain { renew, close: close.clone() }, &[]).await?;
-        shared.leases.lock().closing.retain(|id| close.binary_search(id).is_err());
+    let mut renew_parts = renew.chunks(MAINTAINED_LEASES_MAX);
+    let mut close_parts = close.chunks(MAINTAINED_LEASES_MAX);
+    loop {
+        let renew = renew_parts.next().unwrap_or_default();
+        let close = close_parts.next().unwrap_or_default();
+        if renew.is_empty() && close.is_empty() {
+            return Ok(());
+        }
+        shared.member.execute(BlobAction::Maintain { renew: renew.to_vec(), close: close.to_vec() }, &[]).await?;
+        for id in close {
+            shared.leases.lock().closing.remove(id);
+        }
     }
-    Ok(())
 }
 
 async fn watch_leases(shared: &SharedBlobState) {
@@ -133,4 +141,6 @@ async fn has_any<R: Record + 'static>(shared: &SharedBlobState) -> Result<bool, 
     shared.member.read(ReadKind::Local, |view| R::numbered(&view.state()).next().is_some()).await
 }
 
+/// How many leases one command renews, and how many it closes. This limits its size and the time to apply it.
+const MAINTAINED_LEASES_MAX: usize = 4096;
 const SUSPECTED_LEASES_MAX: usize = 256;
