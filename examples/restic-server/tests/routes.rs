@@ -29,7 +29,7 @@ fn a_file_is_stored_listed_read_in_ranges_and_deleted() {
         let reply = send("GET", &format!(" | Range: bytes={range}"));
         assert_eq!((reply.status, reply.header("content-range"), reply.text().as_str()), (status, content_range, text));
     }
-    for range in ["5-", "3-1"] {
+    for range in ["5-", "3-1", "3-2", "-0"] {
         assert_eq!(send("GET", &format!(" | Range: bytes={range}")).status, 416, "{range}");
     }
     let statuses = ["GET", "DELETE", "DELETE", "GET", "HEAD"].map(|method| send(method, "").status);
