@@ -62,6 +62,9 @@ async fn download(State(blobs): State<Blobs>, uri: Uri, headers: HeaderMap) -> R
     let range = headers.get(RANGE).and_then(|range| parse_range(range.to_str().ok()?));
     let download = blobs.get_range(uri.path(), range.clone().unwrap_or(ByteRange::From(0))).await.map_err(refusal)?;
     let sent = download.range();
+    if sent.is_empty() && download.info().size > 0 {
+        return Err((StatusCode::RANGE_NOT_SATISFIABLE, "the range must include at least one byte".to_owned()));
+    }
     let is_partial = range.is_some() && !sent.is_empty();
     let part = is_partial
         .then(|| [(CONTENT_RANGE, format!("bytes {}-{}/{}", sent.start, sent.end - 1, download.info().size))]);
