@@ -49,6 +49,15 @@
 //! 3. Connections from removed members, and from members whose data directory was replaced, are rejected.
 //! 4. A member that lost its log never starts with an empty one.
 //!
+//! # Recovery
+//!
+//! - One search finds the newest intact state in a bucket, with the checks of a real restore
+//!   (`backup/repository/intact.rs`).
+//! - A restore removes and publishes nothing unasked. Restores and forced recovery pause pin expiry before the node
+//!   starts (`expiry_pause.rs`), and the pin keeper reads that setting from the same catalog as the pins.
+//! - For a log whose replay ends early, `blockraft recover` copies the intact entries around the catalog's position, if
+//!   there are any, into a new log.
+//!
 //! # Errors
 //!
 //! [`ServerError`], whose [`kind`](ServerError::kind) says what to do next.

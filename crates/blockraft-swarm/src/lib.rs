@@ -46,6 +46,13 @@
 //! it to the current time, because earlier records may be unreachable. The DHT and each router have separate publishing
 //! loops, so an unresponsive router delays no other.
 //!
+//! # Invariants
+//!
+//! - Peer and IPNS keys leave a node only for the `admin` client or another member, which gets a peer key only once it
+//!   is published or replaced. They never enter a backup that isn't encrypted. Only a committed tombstone deletes a
+//!   recorded key (`names/replication.rs`).
+//! - Outgoing connections pass the address filter, except those to the operator's `swarm_routers` and `swarm_gateways`.
+//!
 //! # Resource limits
 //!
 //! | resource | limit |
@@ -74,9 +81,8 @@
 //! - Yamux is used directly, because libp2p's wrapper lets a connection's windows grow to 1 GiB.
 //! - With 128 handshakes in progress, a new connection evicts one. With a plain limit, idle sockets could lock out all
 //!   peers.
-//! - Private keys are never written to the log, because replicated data ends up in backups and buckets. Nor do they
-//!   travel between members, whose transport may be a custom one without encryption. Instead, a client with the `admin`
-//!   role copies them between members.
+//! - Private keys are never written to the log, because replicated data ends up in backups and buckets. Members fetch
+//!   them from each other over their transport, so a custom transport must encrypt its traffic.
 
 mod address;
 mod announcer;

@@ -64,6 +64,13 @@
 //!    receive it with a [`SnapshotImporter`], and [install](Catalog::install) it between two entries. If the catalog is
 //!    ahead of the log at startup, the member crashed after installing a snapshot and before resetting the log.
 //!
+//! # Invariants
+//!
+//! - A pin is complete only if its whole DAG is present, and garbage collection never removes a block that an open
+//!   import has put or found. The catalog decides both when it applies the command, from replicated state alone.
+//! - A tenant can't change another tenant's pins, and the MFS root always has a complete pin. That holds for every
+//!   front end and command.
+//!
 //! # Errors
 //!
 //! Each operation has its own error enum. [`batch::BatchPushError`] occurs while building a batch. All other errors are

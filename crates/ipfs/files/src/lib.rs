@@ -48,6 +48,15 @@
 //! 4. Results are never silently truncated: a read fails with an error that names the missing block.
 //! 5. [`import()`] stores the first 16 roots of a CAR file after all its other blocks.
 //! 6. In a Tokio runtime, large files and directories are hashed and decoded on blocking threads.
+//!
+//! # Memory
+//!
+//! - The transfers of clients and IPFS peers share one `MemoryBudget` per node. Consensus and replication never draw on
+//!   it.
+//! - A transfer waits only for the block that it needs next; read-ahead takes only spare memory. A transfer that waits
+//!   for its client parks its blocks, and the budget takes them back if memory is short (`download.rs`).
+//! - The DAG walks of the HTTP server and of `blockraft export` spill their state to temporary files (`CidMap` and
+//!   `LinkStack`), and decode large blocks on blocking threads (`decode_offloaded`).
 
 pub mod access;
 pub mod add;

@@ -5,6 +5,13 @@
 //! Existing IPFS clients can connect to any node of a cluster and see the same content. To serve a running node, set
 //! the addresses in an [`HttpConfig`], call [`Server::bind`], and await [`Server::run`]. The manual lists all routes in
 //! `docs/reference/http-api.md`.
+//!
+//! # Invariants
+//!
+//! - The number of request slots follows from the node's memory budget for transfers, and stalled clients lose theirs
+//!   first (`connections/admission.rs`).
+//! - Only `health` in `blockraft-protocol` decides whether a cluster is healthy, a member can stop or a node is ready.
+//!   This crate, like every front end, displays its results.
 
 pub mod denylist;
 pub mod gateway_url;

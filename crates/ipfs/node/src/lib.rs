@@ -100,6 +100,23 @@
 //! 4. When [`Node::stopped`] resolves with any reason but a shutdown, exit the process, because its storage can't be
 //!    trusted.
 //!
+//! # Invariants
+//!
+//! - The crate gets tasks, threads, the wall clock and randomness only from `runtime.rs`, so that it can run in virtual
+//!   time. That file lists the rules for reproducible runs.
+//! - No node, not even the leader, appends an entry before the payload is durable on its own disk. A follower with a
+//!   full disk may later drop a payload, but only if a committed state beyond the end of its log no longer needs it.
+//! - A complete pin is released only when a client removes or replaces it, when it has expired by the clocks of a
+//!   majority of the voters, or when its reference no longer keeps that version.
+//! - A user's reference keeps its current content pinned (`node/references.rs`).
+//! - With garbage collection off, a block is deleted automatically only if a single tenant stored it, and it is neither
+//!   pinned nor charged to a quota.
+//! - During a catalog alarm, garbage collection is stopped and nothing is deleted from the bucket.
+//! - A block is evicted only after its pack is verified and its log entries are compacted. An object is deleted from
+//!   the bucket only on the basis of committed, irreversible state, and through the delete guard. A cluster that was
+//!   replaced refuses writes. `docs/design/bucket.md` has the rules.
+//! - Only pins fetch from the IPFS network; reads never do.
+//!
 //! # Limits
 //!
 //! [`NodeLimits::blocks`] limits the block size (2 MiB by default). Puts wait when more than

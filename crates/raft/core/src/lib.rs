@@ -268,6 +268,13 @@
 //! 12. **Report alarms.** A [`ConsensusAlarm`] is meant for the operator; the member takes the safe action by itself. The
 //!     alarm's [proof](ConsensusAlarm::proves) distinguishes a slow member from corruption and from bugs.
 //!
+//! # Invariants
+//!
+//! - The core never sees an I/O error, because a failed write stops the node first.
+//! - One function ranks a leader's successors (`successor.rs`), and callers only filter its result.
+//! - A new leader sends learners no entries before its first commit. Otherwise an interrupted promotion could leave a
+//!   majority without a leader.
+//!
 //! # Errors
 //!
 //! Only construction can fail, with [`ConfigError`] or [`RestoreError`]. Rejected proposals and reads are returned as

@@ -134,6 +134,15 @@
 //!
 //! See [`Replica`] for the requirements of running a replica without these threads.
 //!
+//! # Invariants
+//!
+//! - A leader that can't do one of its duties hands over only to a voter that can (`condition.rs`). A healthy leader
+//!   hands over to a voter of higher priority only after a probation, which doubles with each failure
+//!   (`preference.rs`).
+//! - No member's state machine blocks a membership change or a leadership transfer while the others are a quorum.
+//! - A leader refuses commands before a log that it needs is full, and a full log still takes entries without bodies
+//!   (`replica/limit.rs`).
+//!
 //! # Errors
 //!
 //! A proposal returns [`CommittedProposal`], [`ProposeError::NotProposed`] (safe to retry) or [`ProposeError::Unknown`]

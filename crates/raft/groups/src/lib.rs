@@ -23,6 +23,10 @@
 //! - **Receiving never waits.** If a group's receive queue is full, its frames are dropped and its transfers refused.
 //! - **Any message between hosts may be lost.** Dials are repeated, receipts are cumulative, and a piece for an unknown
 //!   channel makes its sender close that channel.
+//! - **A deleted group can't bootstrap again.** A host never starts a deleted member, or a lower id of its group
+//!   (`registry.rs`).
+//! - **Only a channel names its group.** Bootstrap, snapshot transfers, greetings and the files of a data directory
+//!   have no group id.
 
 mod channel;
 mod claim;

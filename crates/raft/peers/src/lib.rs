@@ -12,6 +12,16 @@
 //! 4. Store the [high-water marks](RollbackGuard::marks) when they change, and pass them to the next start.
 //!
 //! The crate starts no task or thread, and reads only tokio's clock, so runs in virtual time are reproducible.
+//!
+//! # Invariants
+//!
+//! - A node that a voter of its own configuration, dialled at its configured address, reports as removed exchanges no
+//!   consensus messages and acknowledges nothing. This fence is stored, and only the operator lifts it
+//!   (`removal_fence.rs`).
+//! - A node's identity never comes from its name or address. On an empty volume it generates an incarnation, and
+//!   accepts only the id that a configuration assigns to that incarnation. Bootstrapping requires all listed members to
+//!   be empty at once (`bootstrap.rs`).
+//! - Every `select!` is `biased`, and no code iterates over a hash map, so that a seed repeats a simulation.
 
 pub mod bootstrap;
 pub mod clone_detector;

@@ -62,6 +62,19 @@
 //! # }
 //! ```
 //!
+//! # Invariants
+//!
+//! - A command is refused before it is committed if it is too large, a member can't decode it, the store rejects its
+//!   block, or it would fill a voter's volume (`node.rs`).
+//! - A backup is read back before it replaces a file.
+//! - A member bootstraps no group with `bootstrap_if(false)`, beside a labelled block store, or after a failed restore
+//!   (`opened_storage.rs`).
+//! - A member keeps the blocks in its log when a snapshot replaces that log (`external/salvage.rs`). Membership changes
+//!   wait until enough members have all blocks (`completeness.rs`); `blockraft-raft-blocks` has the argument.
+//! - A simulated member uses no threads, real clocks or unseeded randomness. Every `select!` is `biased`, and no code
+//!   iterates over a hash map.
+//! - The crate and its dependencies need no IPFS crate and no C compiler.
+//!
 //! # Limits
 //!
 //! A command has at most [`COMMAND_BYTES_MAX`] bytes, and a group at most 16 members. Snapshots are written to files,
