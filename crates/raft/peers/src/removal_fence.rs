@@ -166,7 +166,7 @@ impl RemovalFence {
         if is_up {
             self.superseded_by.wait().await;
         } else if self.is_up() {
-            core::future::pending::<()>().await;
+            pending::<()>().await;
         }
     }
 
