@@ -26,7 +26,7 @@ async fn main() -> Result<()> {
     let [_, id, directory, members] = &env::args().collect::<Vec<_>>()[..] else { bail!(USAGE) };
     let id = NodeId(id.parse().context(USAGE)?);
     let transport = match env::var("TRANSPORT").context(USAGE)?.as_str() {
-        "quic" => ChosenTransport::Quic(Quic::from_secret(env::var("SECRET").context(USAGE)?)?),
+        "quic" => ChosenTransport::Quic(Box::new(Quic::from_secret(env::var("SECRET").context(USAGE)?)?)),
         "tcp" => ChosenTransport::Tcp,
         _ => bail!(USAGE),
     };
@@ -86,7 +86,7 @@ fn short_log() -> RaftConfig {
 }
 
 enum ChosenTransport {
-    Quic(Quic),
+    Quic(Box<Quic>),
     Tcp,
 }
 
