@@ -42,7 +42,7 @@ impl Group {
     }
 
     pub(crate) fn start(&self, member: usize, arguments: &[&str]) -> Daemon {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_restic-server"));
+        let mut command = Command::new(env!("CARGO_BIN_EXE_restic_server"));
         command.arg(self.data(member)).args(arguments).env("LISTEN", self.addresses[member].to_string());
         command.current_dir(&self.directory).env("RUST_LOG", "info");
         Daemon::start(&mut command, self.data(member).with_extension("log")).unwrap()
