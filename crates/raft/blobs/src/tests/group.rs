@@ -1,4 +1,6 @@
 //! Members in memory, with a logic that tests can also use to damage the state.
+//!
+//! Tests must run them on tokio's paused clock (`start_paused`), on which the waits here take no time.
 
 use core::any::Any;
 use core::convert::Infallible;
