@@ -6,7 +6,6 @@ use clap::ValueEnum;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum System {
     /// `DurableMember` with nothing replaced: `CidBlocks` over the segment store, with the file log
-    #[value(alias = "segments-file")]
     Default,
     /// `CidBlocks` over `Flatfs`, with the file log
     File,
