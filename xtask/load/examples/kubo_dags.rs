@@ -1,6 +1,6 @@
 //! Three members adopt the `blocks` directory of a stopped Kubo, and walk and delete DAGs by the CIDs that Kubo prints.
 //!
-//! `cargo run -p blockraft-flatfs --example kubo_dags -- BLOCKS_DIR OUT_DIR [keep=ROOT]... [delete=ROOT]...`
+//! `cargo run -p blockraft-load --example kubo_dags -- BLOCKS_DIR OUT_DIR [keep=ROOT]... [delete=ROOT]...`
 //!
 //! **This deletes files in `BLOCKS_DIR`**: those that a `delete` root reaches, and no `keep` root. Kubo's pins protect nothing
 //! here, so try it on a copy. `OUT_DIR` must not exist, and gets the stores of members 2 and 3. Each line of the output has a
