@@ -7,3 +7,4 @@ mod disk;
 mod files;
 mod inputs;
 mod model;
+mod shortages;

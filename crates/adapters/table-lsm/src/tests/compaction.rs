@@ -2,7 +2,6 @@
 
 use std::io::ErrorKind;
 use std::thread;
-use std::time::{Duration, Instant};
 
 use blockraft_table::{Change, Table, WriteBatch};
 
@@ -10,7 +9,7 @@ use crate::run::count_entries;
 use crate::storage::Storage;
 use crate::table::LsmTable;
 use crate::tests::disk::{Disk, SMALL};
-use crate::tests::inputs::{ALL, content, finish_compactions, hashed_key, removals, save, sets};
+use crate::tests::inputs::{ALL, content, finish_compactions, hashed_key, removals, save, sets, wait_until};
 use crate::tree::{CompactionStatus, RUNS_WITHOUT_BACKPRESSURE, TreeSizes};
 
 #[test]
@@ -221,6 +220,16 @@ fn reclaiming_space_does_not_wait_for_another_caller() {
     });
 }
 
+#[test]
+fn reclaiming_space_leaves_the_compaction_to_the_background_thread() {
+    let (disk, table) = on_small_volume();
+    save(&table, sets(0..300, 1000));
+    save(&table, removals(0..10));
+    table.count_reusable_space();
+    wait_until(|| count_entries(&table.tree.latest()) == 290);
+    assert_ne!(disk.state().last_writer, Some(thread::current().id()));
+}
+
 fn on_small_volume() -> (Disk, LsmTable) {
     let disk = Disk::default();
     disk.state().volume_bytes = Some(VOLUME_BYTES);
@@ -228,14 +237,5 @@ fn on_small_volume() -> (Disk, LsmTable) {
     (disk, table)
 }
 
-fn wait_until(condition: impl Fn() -> bool) {
-    let began = Instant::now();
-    while !condition() {
-        assert!(began.elapsed() < WATCHDOG);
-        thread::yield_now();
-    }
-}
-
 const LARGE: TreeSizes = TreeSizes { buffer_bytes: 1 << 20, file_bytes_max: 1 << 20, ..SMALL };
 const VOLUME_BYTES: usize = 8 << 20;
-const WATCHDOG: Duration = Duration::from_secs(120);

@@ -14,8 +14,9 @@ use crate::filter::KeyHash;
 use crate::index::FileIndex;
 use crate::manifest::{MAGIC, decode_runs};
 use crate::storage::{FileName, Storage};
+use crate::table::LsmTable;
 use crate::tests::disk::Disk;
-use crate::tests::inputs::{content, hashed_key, removals, save, sets};
+use crate::tests::inputs::{content, finish_compactions, hashed_key, removals, save, sets};
 
 #[test]
 fn any_changed_byte_is_reported_and_no_read_is_wrong() {
@@ -61,10 +62,38 @@ fn a_compaction_that_finds_damage_stops_writes_and_drops_nothing() {
     bytes[0] ^= 1;
     disk.create(FileName::Sorted(1), &bytes).unwrap();
     let table = disk.table().unwrap();
-    table.count_reusable_space();
+    compact_fully(&table);
     assert_eq!(table.tree.write(sets(0..1, 1)).unwrap_err().kind(), ErrorKind::InvalidData);
     drop(table);
     assert!(is_reported(&disk));
+}
+
+#[test]
+fn a_bad_sector_that_only_a_compaction_reads_is_damage() {
+    let (_, table) = with_bad_sector(usize::MAX);
+    compact_fully(&table);
+    let error = table.tree.write(sets(0..1, 1)).unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::InvalidData);
+    assert!(error.to_string().contains("the table is damaged"), "{error}");
+}
+
+#[test]
+fn a_read_error_that_passes_is_no_damage() {
+    let (_, table) = with_bad_sector(2);
+    (0..3).for_each(|_| compact_fully(&table));
+    save(&table, sets(20..21, 1));
+    assert_eq!(content(&table).unwrap().len(), 80);
+}
+
+#[test]
+fn an_outage_of_the_whole_disk_is_no_damage() {
+    let (disk, table) = with_bad_sector(usize::MAX);
+    disk.state().failing_calls = 0..usize::MAX;
+    (0..10).for_each(|_| compact_fully(&table));
+    disk.state().failing_calls = 0..0;
+    disk.state().bad_sector = None;
+    compact_fully(&table);
+    assert_eq!(table.tree.latest().len(), 1);
 }
 
 #[test]
@@ -110,6 +139,19 @@ fn two_runs() -> Disk {
     table.write(removals(0..20)).unwrap();
     save(&table, sets(20..40, 1));
     disk
+}
+
+fn with_bad_sector(failing_reads: usize) -> (Disk, LsmTable) {
+    let disk = two_runs();
+    disk.state().bad_sector = Some((FileName::Sorted(1), 0));
+    disk.state().failing_reads = failing_reads;
+    let table = disk.table().unwrap();
+    (disk, table)
+}
+
+fn compact_fully(table: &LsmTable) {
+    table.tree.request_full_compaction();
+    finish_compactions(table);
 }
 
 /// Whether opening or scanning fails. Asserts that each look-up is right or reports damage.

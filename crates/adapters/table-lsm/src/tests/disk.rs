@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind, Read};
 use std::sync::Arc;
+use std::thread::{self, ThreadId};
 
+use blockraft_platform::Errno;
 use blockraft_table::TableDiskSpace;
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
@@ -23,6 +25,11 @@ pub(super) struct DiskState {
     pub(super) calls: usize,
     /// The numbers of the calls that fail.
     pub(super) failing_calls: std::ops::Range<usize>,
+    /// The error of those calls, if it matters.
+    pub(super) errno: Option<Errno>,
+    /// The next `failing_reads` reads that include this offset of this file fail.
+    pub(super) bad_sector: Option<(FileName, u64)>,
+    pub(super) failing_reads: usize,
     pub(super) ignores_syncs: bool,
     pub(super) volume_bytes: Option<usize>,
     /// The space that other programs use.
@@ -30,6 +37,8 @@ pub(super) struct DiskState {
     pub(super) peak_bytes: usize,
     pub(super) written_bytes: usize,
     pub(super) reads: usize,
+    /// The thread that created the latest file.
+    pub(super) last_writer: Option<ThreadId>,
 }
 
 #[derive(Clone, Debug)]
@@ -98,7 +107,10 @@ impl DiskState {
 
     fn call(&mut self) -> io::Result<()> {
         self.calls += 1;
-        if self.failing_calls.contains(&(self.calls - 1)) { Err(io::Error::other("injected failure")) } else { Ok(()) }
+        if self.failing_calls.contains(&(self.calls - 1)) {
+            return Err(self.errno.map_or_else(|| io::Error::other("injected failure"), io::Error::from));
+        }
+        Ok(())
     }
 }
 
@@ -117,6 +129,7 @@ impl Storage for Disk {
             Some(FileContents { bytes: Bytes::copy_from_slice(&bytes[..length]), is_synced: result.is_ok() }),
         );
         state.written_bytes += length;
+        state.last_writer = Some(thread::current().id());
         state.peak_bytes = state.peak_bytes.max(state.used_bytes());
         result
     }
@@ -128,6 +141,11 @@ impl Storage for Disk {
     fn read_exact_at(&self, name: FileName, buffer: &mut [u8], offset: u64) -> io::Result<()> {
         let mut state = self.state();
         state.reads += 1;
+        let offsets = offset..offset + buffer.len() as u64;
+        if state.failing_reads > 0 && state.bad_sector.is_some_and(|(file, at)| file == name && offsets.contains(&at)) {
+            state.failing_reads -= 1;
+            return Err(Errno::IO.into());
+        }
         state.file(name)?.bytes.get(offset as usize..).unwrap_or_default().read_exact(buffer)
     }
 

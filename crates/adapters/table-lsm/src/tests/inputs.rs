@@ -2,6 +2,8 @@
 
 use std::io;
 use std::ops::Range;
+use std::thread;
+use std::time::{Duration, Instant};
 
 use blockraft_table::table::Pair;
 use blockraft_table::{Change, KeyRange, Table, WriteBatch};
@@ -76,8 +78,17 @@ pub(super) fn finish_compactions(table: &LsmTable) {
     while table.tree.compact() == CompactionStatus::Due {}
 }
 
+pub(super) fn wait_until(condition: impl Fn() -> bool) {
+    let began = Instant::now();
+    while !condition() {
+        assert!(began.elapsed() < WATCHDOG);
+        thread::yield_now();
+    }
+}
+
 pub(super) fn content(table: &dyn Table) -> io::Result<Vec<Pair>> {
     table.view().scan(ALL, usize::MAX).map_err(|error| *error.source.downcast().unwrap())
 }
 
 pub(super) const ALL: KeyRange<'static> = KeyRange { first: &[], end: &[255; 30_000] };
+const WATCHDOG: Duration = Duration::from_secs(120);
