@@ -70,4 +70,11 @@ mod tests {
             assert!(cache.young.values().chain(cache.old.values()).sum::<usize>() <= 100);
         }
     }
+
+    #[test]
+    fn a_cache_evicts_nothing_while_all_entries_fit() {
+        let mut cache = Cache::new(128, |(): &()| 1);
+        (0..128).for_each(|key| cache.insert(key, ()));
+        assert!((0..128).rev().chain(0..128).all(|key| cache.get(key).is_some()));
+    }
 }
