@@ -32,7 +32,9 @@
 //! 3. Every byte has a checksum, which is verified whenever it is read from a file. Damage, including a missing file,
 //!    is an [`io::Error`](std::io::Error) of kind `InvalidData`, from each call that needs the damaged part. If a
 //!    compaction finds it, all later writes and flushes fail.
-//! 4. Reopening after a failed flush is safe, because a file whose sync failed is never read.
+//! 4. Reopening after a failed flush is safe, because a file whose sync failed is never read. If a flush can't create a
+//!    file for lack of space or file descriptors, the table needn't be reopened: the batches stay in the write buffer,
+//!    and the next flush writes new files. Meanwhile, a write fails without effect if it has to wait for a flush.
 //! 5. A compaction needs free space for about one file per run, and a file takes at most 8 MiB plus its last entry and
 //!    its index, or less on a volume under 4 GiB. Compaction pauses when the volume is nearly full, unless it frees
 //!    space. That is no error, and the table also opens on a full volume.

@@ -82,7 +82,7 @@ impl StoredRuns {
     }
 
     /// Makes the buffer's changes durable. Writes nothing if they have no effect.
-    pub(crate) fn flush(&mut self, buffer: &WriteBuffer) -> io::Result<()> {
+    pub(crate) fn flush(&mut self, buffer: &WriteBuffer) -> Result<(), ChangeError> {
         let mut runs = Vec::from_iter(self.runs.iter().map(|run| run.without(&buffer.removed)));
         let mut slices = Vec::new();
         let mut inputs = buffer.runs.clone();
@@ -101,7 +101,7 @@ impl StoredRuns {
         }
         runs.push(Run::from_iter(slices));
         self.is_fully_compacted = false;
-        self.commit(runs).map_err(|(CompactionError::Retryable(error) | CompactionError::Fatal(error))| error)?;
+        self.commit(runs)?;
         self.drop_empty_runs();
         Ok(())
     }
@@ -116,7 +116,7 @@ impl StoredRuns {
     }
 
     /// Does one step of the most urgent compaction, if there is one.
-    pub(crate) fn compact(&mut self) -> Result<(), CompactionError> {
+    pub(crate) fn compact(&mut self) -> Result<(), ChangeError> {
         if let Some(start) = self.next_compaction_start() {
             if start == 0 {
                 self.is_fully_compacted = true;
@@ -186,13 +186,13 @@ impl StoredRuns {
         Ok(FileSlice { first: file.first.clone(), end: file.end.clone(), file: Arc::new(file.write(&self.store, id)?) })
     }
 
-    fn commit(&mut self, runs: Vec<Run>) -> Result<(), CompactionError> {
+    fn commit(&mut self, runs: Vec<Run>) -> Result<(), ChangeError> {
         let storage = &*self.store.storage;
-        storage.sync().map_err(CompactionError::Fatal)?;
+        storage.sync().map_err(ChangeError::Fatal)?;
         write_new_manifest(storage, &manifest::encode(&runs))?;
         // If the next call fails, either manifest may be on the disk, so the files of both must stay.
         disk_files(&runs).for_each(DiskFile::keep);
-        install_new_manifest(storage).map_err(CompactionError::Fatal)?;
+        install_new_manifest(storage).map_err(ChangeError::Fatal)?;
         let needed = file_ids(&runs);
         disk_files(&self.runs).filter(|file| !needed.contains(&file.description.id)).for_each(DiskFile::delete_on_drop);
         self.runs = runs;
@@ -200,15 +200,16 @@ impl StoredRuns {
     }
 }
 
+/// Why a flush or a compaction step failed.
 #[derive(Debug)]
-pub(crate) enum CompactionError {
-    /// Nothing has changed, and the step's files are deleted.
+pub(crate) enum ChangeError {
+    /// Nothing has changed, and the new files are deleted.
     Retryable(io::Error),
     /// The table is damaged, or the state of its directory on the disk is unknown.
     Fatal(io::Error),
 }
 
-impl From<io::Error> for CompactionError {
+impl From<io::Error> for ChangeError {
     fn from(error: io::Error) -> Self {
         if error.kind() == io::ErrorKind::InvalidData { Self::Fatal(error) } else { Self::Retryable(error) }
     }

@@ -89,7 +89,7 @@ impl Table for LsmTable {
 
     fn write(&self, batch: WriteBatch) -> Result<(), WriteError> {
         self.tree.write(batch).map_err(|error| WriteError { source: error.into() })?;
-        if self.tree.is_buffer_full() {
+        if self.tree.is_background_flush_due() {
             self.worker.wake();
         }
         Ok(())

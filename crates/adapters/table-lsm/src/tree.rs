@@ -4,14 +4,15 @@ use std::io;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use blockraft_platform::are_too_many_open;
 use blockraft_table::WriteBatch;
 use parking_lot::{Mutex, MutexGuard, RwLock};
 
 use crate::buffer::WriteBuffer;
 use crate::file::FileStore;
 use crate::run::{Run, count_entries};
-use crate::storage::Storage;
-use crate::stored::{CompactionError, StoredRuns};
+use crate::storage::{Storage, is_out_of_space};
+use crate::stored::{ChangeError, StoredRuns};
 
 /// The locks are taken in the order of the fields.
 pub(crate) struct Tree {
@@ -26,6 +27,8 @@ pub(crate) struct Tree {
     skipped_entries: AtomicUsize,
     is_full_compaction_requested: AtomicBool,
     is_compaction_failing: AtomicBool,
+    /// Whether the last flush failed. The background thread then doesn't try again, or it would after every write.
+    is_flush_failing: AtomicBool,
     /// The kind and message of the error that ended all writing.
     failure: OnceLock<(io::ErrorKind, String)>,
     buffer_bytes: usize,
@@ -44,6 +47,7 @@ impl Tree {
             skipped_entries: AtomicUsize::new(0),
             is_full_compaction_requested: AtomicBool::new(false),
             is_compaction_failing: AtomicBool::new(false),
+            is_flush_failing: AtomicBool::new(false),
             failure: OnceLock::new(),
             buffer_bytes: sizes.buffer_bytes,
             storage,
@@ -64,8 +68,9 @@ impl Tree {
         self.change_layers(|layers| layers.active.append(batch)).map_err(|error| self.fail(error))
     }
 
-    pub(crate) fn is_buffer_full(&self) -> bool {
+    pub(crate) fn is_background_flush_due(&self) -> bool {
         self.buffered_bytes.load(Ordering::Relaxed) >= self.buffer_bytes
+            && !self.is_flush_failing.load(Ordering::Relaxed)
     }
 
     pub(crate) fn is_buffer_overfull(&self) -> bool {
@@ -81,7 +86,9 @@ impl Tree {
             layers.sealed = core::mem::take(&mut layers.active);
             layers.sealed.clone()
         });
-        stored.flush(&sealed).map_err(|error| self.fail(error))?;
+        let flushed = stored.flush(&sealed);
+        self.is_flush_failing.store(flushed.is_err(), Ordering::Relaxed);
+        flushed.map_err(|error| self.recover_from_flush(error))?;
         self.publish(&stored);
         let mut status = CompactionStatus::of(&stored);
         let steps_max = STEPS_PER_BUFFER * (1 + sealed.bytes() / self.buffer_bytes);
@@ -118,6 +125,21 @@ impl Tree {
         CompactionStatus::Due
     }
 
+    /// If the flush only lacked space or file descriptors, returns its batches to the write buffer, from which the next
+    /// flush writes them to new files. Any other failure ends all writing.
+    fn recover_from_flush(&self, error: ChangeError) -> io::Error {
+        match error {
+            ChangeError::Retryable(error) if is_out_of_space(&error) || are_too_many_open(&error) => {
+                let unsealed = self.change_layers(|layers| {
+                    let newer = core::mem::replace(&mut layers.active, core::mem::take(&mut layers.sealed));
+                    layers.active.append(newer)
+                });
+                unsealed.map_or_else(|error| self.fail(error), |()| error)
+            }
+            ChangeError::Retryable(error) | ChangeError::Fatal(error) => self.fail(error),
+        }
+    }
+
     fn compact_locked(&self, stored: &mut StoredRuns) -> CompactionStatus {
         if self.failure.get().is_some() {
             return CompactionStatus::Idle;
@@ -131,8 +153,8 @@ impl Tree {
                 self.publish(stored);
                 return CompactionStatus::of(stored);
             }
-            Err(CompactionError::Retryable(error)) => error,
-            Err(CompactionError::Fatal(error)) => self.fail(error),
+            Err(ChangeError::Retryable(error)) => error,
+            Err(ChangeError::Fatal(error)) => self.fail(error),
         };
         stored.abandon_compactions();
         if !self.is_compaction_failing.swap(true, Ordering::Relaxed) {

@@ -61,8 +61,8 @@ fn work(tree: &Tree, state: &Mutex<WorkerState>) {
             (WorkerState::Idle | WorkerState::Closed, _) => return,
         }
         drop(state);
-        if tree.is_buffer_full() {
-            // The tree keeps the error, and returns it from the next write or flush.
+        if tree.is_background_flush_due() {
+            // The tree keeps either the batches for the next flush, or the error for the next call.
             let _ = tree.flush();
         }
         status = tree.compact();

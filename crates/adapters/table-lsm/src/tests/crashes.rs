@@ -31,7 +31,7 @@ fn the_check_notices_a_disk_that_ignores_syncs() {
 }
 
 #[test]
-fn a_failed_flush_is_final_and_reads_continue() {
+fn a_flush_that_the_disk_fails_is_final_and_reads_continue() {
     // A flush creates a file, syncs the directory, creates the manifest, renames it and syncs the directory again.
     for failing in 0..5 {
         let disk = Disk::default();
