@@ -59,8 +59,8 @@
 //!
 //! Overwritten and removed entries keep their space until a compaction reaches them. All files are compacted when the
 //! newer runs outgrow the oldest, when a quarter of the entries are tombstones that may hide an eighth of the bytes,
-//! when scans keep skipping removed entries, and by `count_reusable_space`. A view keeps its files and write buffers
-//! until it is dropped.
+//! when scans keep skipping removed entries, and after `count_reusable_space`, which doesn't wait for that. A view
+//! keeps its files and write buffers until it is dropped.
 
 mod block;
 mod buffer;

@@ -2,12 +2,10 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Instant;
 use std::{fmt, fs, io, iter};
 
 use blockraft_table::table::{FlushError, Pair, ReadError, WriteError};
 use blockraft_table::{KeyRange, PageLimit, Table, TableDiskSpace, View, WriteBatch};
-use parking_lot::Mutex;
 
 use crate::cursor::MergeCursor;
 use crate::directory::{LockedDirectory, list_files};
@@ -24,8 +22,6 @@ use crate::worker::BackgroundWorker;
 pub struct LsmTable {
     worker: BackgroundWorker,
     pub(crate) tree: Arc<Tree>,
-    /// The earliest time at which `count_reusable_space` compacts again.
-    pub(crate) next_reclaim: Mutex<Option<Instant>>,
 }
 
 impl LsmTable {
@@ -68,7 +64,7 @@ impl LsmTable {
 
     pub(crate) fn on(tree: Tree) -> Self {
         let tree = Arc::new(tree);
-        Self { worker: BackgroundWorker::new(Arc::clone(&tree)), tree, next_reclaim: Mutex::new(None) }
+        Self { worker: BackgroundWorker::new(Arc::clone(&tree)), tree }
     }
 
     fn compact_if_due(&self, status: CompactionStatus) {
@@ -103,18 +99,11 @@ impl Table for LsmTable {
         self.tree.storage.space()
     }
 
-    /// No space inside the files is reusable, so this compacts all of them, which returns the space of flushed removals
-    /// to the volume. It takes at most a tenth of the time, and reads and writes continue meanwhile.
+    /// No space inside the files is reusable, so this starts a compaction of all of them in the background, and returns.
+    /// The space of flushed removals returns to the volume as it proceeds. Such compactions take at most a tenth of the
+    /// time.
     fn count_reusable_space(&self) {
-        // A writer that calls this after its flush must not wait for the compaction of another caller.
-        let Some(mut next_reclaim) = self.next_reclaim.try_lock() else { return };
-        let began = Instant::now();
-        if next_reclaim.is_some_and(|next| began < next) {
-            return;
-        }
-        self.tree.request_full_compaction();
-        while self.tree.compact() == CompactionStatus::Due {}
-        *next_reclaim = Some(began + 10 * began.elapsed());
+        self.worker.reclaim_space();
     }
 
     fn flush(&self) -> Result<(), FlushError> {

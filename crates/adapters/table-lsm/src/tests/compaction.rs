@@ -107,7 +107,8 @@ fn removals_free_space_on_a_volume_that_the_table_almost_fills() {
     let free_bytes = table.space().unwrap().free_bytes;
     save(&table, removals(0..keys / 10));
     table.count_reusable_space();
-    assert!(table.space().unwrap().free_bytes > free_bytes + u64::from(keys / 10) * 900);
+    wait_until(|| count_entries(&table.tree.latest()) == (keys - keys / 10) as usize);
+    wait_until(|| table.space().unwrap().free_bytes > free_bytes + u64::from(keys / 10) * 900);
     assert!(disk.state().peak_bytes < VOLUME_BYTES - VOLUME_BYTES / 8);
 }
 
@@ -208,16 +209,6 @@ fn small_runs_are_merged_on_a_nearly_full_volume() {
         finish_compactions(&table);
     }
     assert!(table.tree.latest().len() <= 3);
-}
-
-#[test]
-fn reclaiming_space_does_not_wait_for_another_caller() {
-    let table = Disk::default().table().unwrap();
-    thread::scope(|scope| {
-        let _other_caller = table.next_reclaim.lock();
-        let caller = scope.spawn(|| table.count_reusable_space());
-        wait_until(|| caller.is_finished());
-    });
 }
 
 #[test]
