@@ -12,6 +12,8 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
+use blockraft_platform::is_device_error;
+
 use crate::buffer::WriteBuffer;
 use crate::encoding::damaged;
 use crate::file::{BuiltFile, DiskFile, FileStore, SortedFile};
@@ -131,7 +133,8 @@ impl StoredRuns {
         let inputs = output + 1..positions.end;
         let space = self.store.storage.space();
         let is_needed = |key: &[u8]| may_contain(&self.runs[..output], key);
-        let step = merge_step(&self.runs[inputs.clone()], file_bytes(space, self.file_bytes_max), is_needed)?;
+        let merge = || merge_step(&self.runs[inputs.clone()], file_bytes(space, self.file_bytes_max), is_needed);
+        let step = read_or_find_damage(&*self.store.storage, merge)?;
         let is_last = step.rest.iter().all(Run::is_empty);
         let mut runs = self.runs.clone();
         if let Some(file) = step.file {
@@ -220,6 +223,25 @@ pub(crate) fn has_table(names: &[FileName]) -> bool {
     names.iter().any(|name| *name != FileName::NewManifest)
 }
 
+/// Runs `read`, and retries it after a device error. The error counts as damage only if it persists while the disk can
+/// be written, since the files are intact after an outage of the whole disk.
+fn read_or_find_damage<T>(storage: &dyn Storage, read: impl Fn() -> io::Result<T>) -> io::Result<T> {
+    let does_disk_work =
+        || write_new_manifest(storage, &[]).and_then(|()| storage.remove(FileName::NewManifest)).is_ok();
+    let mut retries = 0;
+    loop {
+        match read() {
+            Err(error) if is_device_error(&error) && does_disk_work() => {
+                if retries == READ_RETRIES_MAX {
+                    return Err(damaged(format_args!("a file is unreadable, although the disk works: {error}")));
+                }
+                retries += 1;
+            }
+            result => return result,
+        }
+    }
+}
+
 fn write_new_manifest(storage: &dyn Storage, manifest: &[u8]) -> io::Result<()> {
     storage.create(FileName::NewManifest, manifest).inspect_err(|_| drop(storage.remove(FileName::NewManifest)))
 }
@@ -239,3 +261,4 @@ fn file_ids(runs: &[Run]) -> HashSet<u64> {
 
 /// Runs below this fraction of the largest file count as equally large, so that frequent flushes don't leave many runs.
 const SMALL_RUNS_PER_FILE: usize = 128;
+const READ_RETRIES_MAX: usize = 3;

@@ -157,7 +157,7 @@ impl Tree {
             Err(ChangeError::Fatal(error)) => self.fail(error),
         };
         stored.abandon_compactions();
-        if !self.is_compaction_failing.swap(true, Ordering::Relaxed) {
+        if !self.is_compaction_failing.swap(true, Ordering::Relaxed) || self.failure.get().is_some() {
             tracing::warn!(directory = ?self.storage, %error, "table_compaction_failed");
         }
         CompactionStatus::Idle
