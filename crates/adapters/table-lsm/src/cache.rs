@@ -1,59 +1,71 @@
 //! A cache of limited size that keeps what was used recently.
 
-use std::collections::HashMap;
+use std::collections::hash_map::Entry;
+use std::collections::{HashMap, VecDeque};
 use std::hash::Hash;
 
-/// Approximates LRU with two generations, each of at most half the capacity. When the young generation is full, it
-/// replaces the old one. A hit moves an entry to the young generation.
+/// Approximates LRU with the second-chance (CLOCK) algorithm: the oldest entry is evicted, unless it was used since it
+/// was queued. Then it is queued again.
 #[derive(Debug)]
 pub(crate) struct Cache<K, V> {
-    young: HashMap<K, V>,
-    old: HashMap<K, V>,
-    young_weight: usize,
-    generation_weight_max: usize,
+    entries: HashMap<K, CacheEntry<V>>,
+    /// The key of each entry, from the oldest to the newest.
+    queue: VecDeque<K>,
+    weight: usize,
+    capacity: usize,
     weigh: fn(&V) -> usize,
 }
 
 impl<K: Copy + Eq + Hash, V: Clone> Cache<K, V> {
     pub(crate) fn new(capacity: usize, weigh: fn(&V) -> usize) -> Self {
-        Self { young: HashMap::new(), old: HashMap::new(), young_weight: 0, generation_weight_max: capacity / 2, weigh }
+        Self { entries: HashMap::new(), queue: VecDeque::new(), weight: 0, capacity, weigh }
     }
 
     pub(crate) fn get(&mut self, key: K) -> Option<V> {
-        if let Some(value) = self.young.get(&key) {
-            return Some(value.clone());
-        }
-        let value = self.old.remove(&key)?;
-        self.insert(key, value.clone());
-        Some(value)
+        let entry = self.entries.get_mut(&key)?;
+        entry.is_used = true;
+        Some(entry.value.clone())
     }
 
+    /// Ignores a value that would take more than half of the capacity.
     pub(crate) fn insert(&mut self, key: K, value: V) {
         let weight = (self.weigh)(&value);
-        if weight > self.generation_weight_max {
+        if weight > self.capacity / 2 {
             return;
         }
         self.remove(key);
-        if weight > self.generation_weight_max - self.young_weight {
-            core::mem::swap(&mut self.young, &mut self.old);
-            self.young.clear();
-            self.young_weight = 0;
-        }
-        self.young_weight += weight;
-        self.young.insert(key, value);
+        while weight > self.capacity - self.weight && self.evict() {}
+        self.weight += weight;
+        self.entries.insert(key, CacheEntry { value, is_used: false });
+        self.queue.push_back(key);
     }
 
+    /// If the key is present, this takes time in proportion to the number of entries.
     pub(crate) fn remove(&mut self, key: K) {
-        self.young_weight -= self.young.remove(&key).as_ref().map_or(0, self.weigh);
-        self.old.remove(&key);
+        if let Some(entry) = self.entries.remove(&key) {
+            self.weight -= (self.weigh)(&entry.value);
+            self.queue.retain(|queued| *queued != key);
+        }
     }
 
-    /// Removes one entry, if possible of the old generation. Returns false if the cache is empty.
+    /// Removes one entry. Returns false if the cache is empty.
     pub(crate) fn evict(&mut self) -> bool {
-        let Some(key) = self.old.keys().chain(self.young.keys()).next().copied() else { return false };
-        self.remove(key);
-        true
+        while let Some(key) = self.queue.pop_front() {
+            let Entry::Occupied(mut entry) = self.entries.entry(key) else { continue };
+            if !core::mem::take(&mut entry.get_mut().is_used) {
+                self.weight -= (self.weigh)(&entry.remove().value);
+                return true;
+            }
+            self.queue.push_back(key);
+        }
+        false
     }
+}
+
+#[derive(Debug)]
+struct CacheEntry<V> {
+    value: V,
+    is_used: bool,
 }
 
 #[cfg(test)]
@@ -67,7 +79,7 @@ mod tests {
         for key in 1..200 {
             cache.insert(key, if key % 7 == 0 { 51 } else { key % 30 });
             assert_eq!(cache.get(0), Some(10));
-            assert!(cache.young.values().chain(cache.old.values()).sum::<usize>() <= 100);
+            assert!(cache.entries.values().map(|entry| entry.value).sum::<usize>() <= 100);
         }
     }
 
@@ -76,5 +88,10 @@ mod tests {
         let mut cache = Cache::new(128, |(): &()| 1);
         (0..128).for_each(|key| cache.insert(key, ()));
         assert!((0..128).rev().chain(0..128).all(|key| cache.get(key).is_some()));
+        cache.insert(5, ());
+        cache.remove(6);
+        cache.insert(128, ());
+        assert!((0..=128).all(|key| cache.get(key).is_some() == (key != 6)));
+        assert_eq!(cache.queue.len(), 128);
     }
 }
