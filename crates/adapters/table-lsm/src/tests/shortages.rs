@@ -20,7 +20,7 @@ fn a_flush_that_lacked_a_resource_succeeds_later_and_loses_nothing() {
         },
     ];
     // A flush creates a file, syncs the directory, and creates the manifest.
-    for (failing, errno) in [(0, Errno::NOSPC), (2, Errno::NOSPC), (0, Errno::DQUOT), (0, Errno::MFILE)] {
+    for (failing, errno) in [(0, Errno::DQUOT), (2, Errno::DQUOT), (0, Errno::MFILE)] {
         let model = MemoryTable::new();
         batches.iter().for_each(|batch| model.write(batch.clone()).unwrap());
         let disk = Disk::default();
@@ -49,7 +49,7 @@ fn a_full_volume_during_a_directory_sync_or_a_rename_is_final() {
         let disk = Disk::default();
         let table = disk.table().unwrap();
         table.write(sets(0..10, 10)).unwrap();
-        fail_call(&disk, failing, Errno::NOSPC);
+        fail_call(&disk, failing, Errno::DQUOT);
         table.flush().unwrap_err();
         table.flush().unwrap_err();
     }
@@ -60,7 +60,7 @@ fn a_volume_that_was_full_during_a_background_flush_fails_no_call() {
     let disk = Disk::default();
     let table = disk.table_with(SMALL).unwrap();
     let calls = disk.state().calls;
-    fail_call(&disk, 0, Errno::NOSPC);
+    fail_call(&disk, 0, Errno::DQUOT);
     table.write(sets(0..200, 100)).unwrap();
     wait_until(|| disk.state().calls > calls);
     table.flush().unwrap();
@@ -76,6 +76,7 @@ fn on_a_full_volume_the_write_buffer_stays_limited_and_writes_continue_later() {
     for _ in 0..2 {
         assert_eq!(table.tree.write(sets(400..410, 100)).unwrap_err().kind(), ErrorKind::StorageFull);
         assert!(!table.has_memory_capacity());
+        assert!(!table.tree.is_background_flush_due());
     }
     disk.state().volume_bytes = None;
     save(&table, sets(410..420, 100));
