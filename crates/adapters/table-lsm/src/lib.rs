@@ -31,8 +31,8 @@
 //! 2. Reads don't wait for a batch, a flush or a compaction.
 //! 3. Every byte has a checksum, which is verified whenever it is read from a file. Damage, including a missing file,
 //!    is an [`io::Error`](std::io::Error) of kind `InvalidData`, from each call that needs the damaged part. If a
-//!    compaction finds it, all later writes and flushes fail. So they do if a compaction can't read a sector in four
-//!    attempts, although the disk can be written.
+//!    compaction finds it, all later writes and flushes fail. A bad sector counts as damage if a compaction fails to
+//!    read it four times in a row, although the disk can be written.
 //! 4. Reopening after a failed flush is safe, because a file whose sync failed is never read. If a flush can't create a
 //!    file for lack of space or file descriptors, the table needn't be reopened: the batches stay in the write buffer,
 //!    and the next flush writes new files. Meanwhile, a write fails without effect if it has to wait for a flush.
