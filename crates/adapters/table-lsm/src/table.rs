@@ -99,8 +99,8 @@ impl Table for LsmTable {
         self.tree.storage.space()
     }
 
-    /// No space inside the files is reusable, so this starts a compaction of all of them in the background, and returns.
-    /// The space of flushed removals returns to the volume as it proceeds. Such compactions take at most a tenth of the
+    /// No space inside the files is reusable, so this starts a background compaction of all of them, which returns the
+    /// space of flushed removals to the volume. The call doesn't wait, and such compactions take at most a tenth of the
     /// time.
     fn count_reusable_space(&self) {
         self.worker.reclaim_space();
