@@ -31,8 +31,11 @@
 //! 2. Reads don't wait for a batch, a flush or a compaction.
 //! 3. Every byte has a checksum, which is verified whenever it is read from a file. Damage, including a missing file,
 //!    is an [`io::Error`](std::io::Error) of kind `InvalidData`, from each call that needs the damaged part. If a
-//!    compaction finds it, all later writes and flushes fail.
-//! 4. Reopening after a failed flush is safe, because a file whose sync failed is never read.
+//!    compaction finds it, all later writes and flushes fail. A bad sector counts as damage if a compaction fails to
+//!    read it four times in a row, although the disk can be written.
+//! 4. Reopening after a failed flush is safe, because a file whose sync failed is never read. If a flush can't create a
+//!    file for lack of space or file descriptors, the table needn't be reopened: the batches stay in the write buffer,
+//!    and the next flush writes new files. Meanwhile, a write fails without effect if it has to wait for a flush.
 //! 5. A compaction needs free space for about one file per run, and a file takes at most 8 MiB plus its last entry and
 //!    its index, or less on a volume under 4 GiB. Compaction pauses when the volume is nearly full, unless it frees
 //!    space. That is no error, and the table also opens on a full volume.
@@ -57,8 +60,8 @@
 //!
 //! Overwritten and removed entries keep their space until a compaction reaches them. All files are compacted when the
 //! newer runs outgrow the oldest, when a quarter of the entries are tombstones that may hide an eighth of the bytes,
-//! when scans keep skipping removed entries, and by `count_reusable_space`. A view keeps its files and write buffers
-//! until it is dropped.
+//! when scans keep skipping removed entries, and after `count_reusable_space`, which doesn't wait for that. A view
+//! keeps its files and write buffers until it is dropped.
 
 mod block;
 mod buffer;

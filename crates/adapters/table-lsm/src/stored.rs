@@ -12,6 +12,8 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
+use blockraft_platform::is_device_error;
+
 use crate::buffer::WriteBuffer;
 use crate::encoding::damaged;
 use crate::file::{BuiltFile, DiskFile, FileStore, SortedFile};
@@ -82,7 +84,7 @@ impl StoredRuns {
     }
 
     /// Makes the buffer's changes durable. Writes nothing if they have no effect.
-    pub(crate) fn flush(&mut self, buffer: &WriteBuffer) -> io::Result<()> {
+    pub(crate) fn flush(&mut self, buffer: &WriteBuffer) -> Result<(), ChangeError> {
         let mut runs = Vec::from_iter(self.runs.iter().map(|run| run.without(&buffer.removed)));
         let mut slices = Vec::new();
         let mut inputs = buffer.runs.clone();
@@ -101,7 +103,7 @@ impl StoredRuns {
         }
         runs.push(Run::from_iter(slices));
         self.is_fully_compacted = false;
-        self.commit(runs).map_err(|(CompactionError::Retryable(error) | CompactionError::Fatal(error))| error)?;
+        self.commit(runs)?;
         self.drop_empty_runs();
         Ok(())
     }
@@ -116,7 +118,7 @@ impl StoredRuns {
     }
 
     /// Does one step of the most urgent compaction, if there is one.
-    pub(crate) fn compact(&mut self) -> Result<(), CompactionError> {
+    pub(crate) fn compact(&mut self) -> Result<(), ChangeError> {
         if let Some(start) = self.next_compaction_start() {
             if start == 0 {
                 self.is_fully_compacted = true;
@@ -131,7 +133,8 @@ impl StoredRuns {
         let inputs = output + 1..positions.end;
         let space = self.store.storage.space();
         let is_needed = |key: &[u8]| may_contain(&self.runs[..output], key);
-        let step = merge_step(&self.runs[inputs.clone()], file_bytes(space, self.file_bytes_max), is_needed)?;
+        let merge = || merge_step(&self.runs[inputs.clone()], file_bytes(space, self.file_bytes_max), is_needed);
+        let step = read_or_find_damage(&*self.store.storage, merge)?;
         let is_last = step.rest.iter().all(Run::is_empty);
         let mut runs = self.runs.clone();
         if let Some(file) = step.file {
@@ -186,13 +189,13 @@ impl StoredRuns {
         Ok(FileSlice { first: file.first.clone(), end: file.end.clone(), file: Arc::new(file.write(&self.store, id)?) })
     }
 
-    fn commit(&mut self, runs: Vec<Run>) -> Result<(), CompactionError> {
+    fn commit(&mut self, runs: Vec<Run>) -> Result<(), ChangeError> {
         let storage = &*self.store.storage;
-        storage.sync().map_err(CompactionError::Fatal)?;
+        storage.sync().map_err(ChangeError::Fatal)?;
         write_new_manifest(storage, &manifest::encode(&runs))?;
         // If the next call fails, either manifest may be on the disk, so the files of both must stay.
         disk_files(&runs).for_each(DiskFile::keep);
-        install_new_manifest(storage).map_err(CompactionError::Fatal)?;
+        install_new_manifest(storage).map_err(ChangeError::Fatal)?;
         let needed = file_ids(&runs);
         disk_files(&self.runs).filter(|file| !needed.contains(&file.description.id)).for_each(DiskFile::delete_on_drop);
         self.runs = runs;
@@ -200,15 +203,16 @@ impl StoredRuns {
     }
 }
 
+/// Why a flush or a compaction step failed.
 #[derive(Debug)]
-pub(crate) enum CompactionError {
-    /// Nothing has changed, and the step's files are deleted.
+pub(crate) enum ChangeError {
+    /// Nothing has changed, and the new files are deleted.
     Retryable(io::Error),
     /// The table is damaged, or the state of its directory on the disk is unknown.
     Fatal(io::Error),
 }
 
-impl From<io::Error> for CompactionError {
+impl From<io::Error> for ChangeError {
     fn from(error: io::Error) -> Self {
         if error.kind() == io::ErrorKind::InvalidData { Self::Fatal(error) } else { Self::Retryable(error) }
     }
@@ -217,6 +221,25 @@ impl From<io::Error> for CompactionError {
 /// Whether these files are more than what an interrupted creation leaves.
 pub(crate) fn has_table(names: &[FileName]) -> bool {
     names.iter().any(|name| *name != FileName::NewManifest)
+}
+
+/// Runs `read`, and retries it after a device error. The error counts as damage only if it persists while the disk can
+/// be written, since the files are intact after an outage of the whole disk.
+fn read_or_find_damage<T>(storage: &dyn Storage, read: impl Fn() -> io::Result<T>) -> io::Result<T> {
+    let does_disk_work =
+        || write_new_manifest(storage, &[]).and_then(|()| storage.remove(FileName::NewManifest)).is_ok();
+    let mut retries = 0;
+    loop {
+        match read() {
+            Err(error) if is_device_error(&error) && does_disk_work() => {
+                if retries == READ_RETRIES_MAX {
+                    return Err(damaged(format_args!("a file is unreadable, although the disk works: {error}")));
+                }
+                retries += 1;
+            }
+            result => return result,
+        }
+    }
 }
 
 fn write_new_manifest(storage: &dyn Storage, manifest: &[u8]) -> io::Result<()> {
@@ -238,3 +261,4 @@ fn file_ids(runs: &[Run]) -> HashSet<u64> {
 
 /// Runs below this fraction of the largest file count as equally large, so that frequent flushes don't leave many runs.
 const SMALL_RUNS_PER_FILE: usize = 128;
+const READ_RETRIES_MAX: usize = 3;
