@@ -1,6 +1,8 @@
 //! Threads for HTTP, a bucket or a swarm, so that the work of a request never delays a heartbeat.
 //!
 //! A request may spend a long time hashing, decoding or walking a DAG, and tokio doesn't preempt a running task.
+//!
+//! With `serve --threads N`, HTTP and the swarm get N threads each, beside the N workers.
 
 use std::io;
 use std::thread::{self, JoinHandle};

@@ -5,6 +5,8 @@
 //!
 //! A second value, the *index*, lists the blocks of every file that may exist for the list. The index is itself a
 //! denylist, and is written before the blocks, so they are never served or announced.
+//!
+//! Appending an exception (`!`) or more than 32 KiB to such a list needs its current blocks.
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode, Multihash};
 use blockraft_files::dag::dag_cbor;

@@ -2,6 +2,8 @@
 //!
 //! A web page can point its own domain at a node (DNS rebinding), and the browser then lets it read the responses. Such
 //! a page has no token, so requests with a token need no check.
+//!
+//! `/health`, `/ready` and the console's static files accept any name, except on loopback before the first token.
 
 use axum::http::header::HOST;
 use axum::http::request::Parts;

@@ -6,6 +6,8 @@
 //! If no slot is free, the request aborts the transfer that has been stalled for longest (see [`StallTracker`]), if
 //! that is at least 20 seconds, and takes its slot. Failing that, it gets status 429. A request without a body first
 //! waits briefly for a request slot, since it holds no buffers.
+//!
+//! A client that has its whole share can replace only its own requests. Nothing waits for a transfer slot.
 
 use std::mem;
 use std::sync::Arc;

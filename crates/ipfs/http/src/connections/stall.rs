@@ -2,6 +2,9 @@
 //!
 //! A stall is the time that the node has waited for a client to send or accept bytes since the last [`PROGRESS_BYTES`].
 //! The time that the node itself needs doesn't count.
+//!
+//! The node sees progress only when the client's receive window opens again, so a very slow reader looks stalled: on
+//! loopback, one below about 8 kB/s.
 
 use std::pin::Pin;
 use std::sync::Arc;

@@ -1,4 +1,6 @@
 //! Lets a command continue after a failed argument, and reports all failures in its one error.
+//!
+//! `pin/add`, `key/rm` and `ls?stream` stop after 16 failures.
 
 use crate::rpc::error::RpcError;
 
