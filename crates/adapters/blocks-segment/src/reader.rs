@@ -1,4 +1,6 @@
 //! Reads blocks from any thread, and returns only verified bytes.
+//!
+//! Segments aren't memory-mapped, so a disk error causes a repair instead of killing the process.
 
 mod runs;
 

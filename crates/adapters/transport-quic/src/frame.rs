@@ -1,5 +1,7 @@
 //! Length-prefixed messages on QUIC streams. Memory is allocated only for bytes that have arrived, or that fit the
 //! receiver's memory budget.
+//!
+//! A frame's header and bodies are decoded separately. Joining them in one buffer would copy every block.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Waker};

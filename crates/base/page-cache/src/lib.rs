@@ -38,6 +38,26 @@
 //!
 //! If the kernel has already dropped a failed page, for example under memory pressure, ext4 may fail to read it until the
 //! next mount. Recovery then reports a read error.
+//!
+//! # How blockraft protects each file
+//!
+//! *Replacement* writes a temporary file, syncs it and renames it. *Reconciliation* compares the cached pages with the
+//! disk, writes those that differ again, and drops the file from the page cache.
+//!
+//! | files | how they are written | what protects a restart |
+//! |---|---|---|
+//! | file log, redb log | appended; in place | reconciliation of the last segment, or of `log.redb`. Each start writes and syncs the watermark again. |
+//! | redb table, such as the block list of `raft-blocks` | in place | reconciliation of the header, which refers only to synced pages |
+//! | `LsmTable` | immutable files | A file whose sync failed is never read. |
+//! | RocksDB log: watermarks | in place | reconciliation; each start then rewrites slots that differ from the log |
+//! | RocksDB's own files, in the log, the catalog, the IPFS node's segment index and `blocks-rocksdb` | appended | Each start copies the manifest and the replayed write-ahead log into new, synced files. A table file is used only after its sync. |
+//! | segment store | appended | reconciliation of the part that the index doesn't cover; records beyond the synced end are also written again. Each earlier segment was synced before the next was created. |
+//! | a `RaftNode`'s snapshots, and small files such as `identity`, `node.toml`, `witness` and `fenced` | replacement | Each start syncs the directory. |
+//! | `Flatfs`: blocks | without a sync, until the next flush | The restart repeats the unflushed puts, and the first read of an older file evicts it from the page cache. |
+//! | `Flatfs`: `_OWNER` | replacement | If the new label is lost, the member doesn't recognise the store, and verifies every block. |
+//! | IPFS node: the first certificates and keys | once | They are synced before `node.toml` exists. |
+//! | IPNS keys; the `FORMAT` file of each log | replacement | The name appears only after the contents are synced. |
+//! | `swarm/peers`, `swarm/announced`, `swarm/receipts`, `catalog.damaged` | without a sync | They are derived from other state. |
 
 #[cfg(any(target_os = "linux", target_os = "android"))]
 mod cached_file;

@@ -14,6 +14,23 @@
 //! clients rely on. The catalog therefore records which blocks only one tenant has stored, and nodes delete the excess
 //! of those blocks even when GC is disabled. They keep the newest, up to the size of the quota, so that the tenant can
 //! retry a failed pin. The same records limit a tenant's `repo/gc` to the unpinned uploads that nobody else has stored.
+//!
+//! **Rights.** A node attaches the tenant, if there is one, to each pin or reference request.
+//!
+//! | operation | a tenant's request | a request without a tenant |
+//! |---|---|---|
+//! | reuse, update or publish a pin, or remove it by name | its own pins | unowned pins |
+//! | remove all pins of a root | its own pins | unowned pins |
+//! | release or replace a pin by id | its own pins; other ids appear not to exist | all pins; `/pins` requires the tenant's name |
+//! | change a reference | granted references, to a root that it has completely pinned | all references |
+//! | name a pin `public/…` | needs permission to share | always allowed |
+//!
+//! When a request without a tenant moves a reference back to a tenant's version, the node proposes the move in that
+//! tenant's name, so the version keeps its owner. If the tenant may no longer deploy the reference, the version becomes
+//! unowned.
+//!
+//! Tenants can't be granted references under `blockraft/`. A tenant can't be removed while it has pins or uploads, or
+//! lose permission to share while it has shared pins.
 
 pub(crate) mod change;
 pub(crate) mod charges;

@@ -1,6 +1,7 @@
 //! The records of tiered storage in a bucket: which pack holds each block, and which blocks are waiting to be packed.
 //!
-//! A catalog without a bucket has none of these records. `docs/design/bucket.md` has the rules and their reasons.
+//! A catalog without a bucket has none of these records. The module `tiering` of `blockraft-node-core` has the rules
+//! and their reasons.
 
 pub(crate) mod command;
 pub(crate) mod command_position;

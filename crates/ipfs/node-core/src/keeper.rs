@@ -8,6 +8,8 @@
 //!
 //! A task may act on stale state. This is safe because the catalog validates each command when it applies it.
 //! The tasks never check the cluster version: start them once the catalog has the newest one.
+//!
+//! The keeper's queues are served round-robin, so one pin can't block the others.
 
 mod backfill;
 mod clock_jump;

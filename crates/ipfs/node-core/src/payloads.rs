@@ -26,6 +26,22 @@
 //!                                     log_names, serve   reclamation
 //! ```
 //!
+//! # Snapshots
+//!
+//! A follower that needs dropped entries receives a snapshot of the leader's catalog, and fetches the payloads
+//! separately.
+//!
+//! 1. **Export.** The leader opens a fixed view of its catalog, and retains all later log entries, and with them the
+//!    view's payloads.
+//! 2. **Transfer.** The leader sends the catalog's records in chunks, each with a digest. The follower fetches missing
+//!    payloads from all peers at a limited rate, skipping those in a bucket. It writes each chunk next to its current
+//!    catalog.
+//! 3. **Install.** The follower syncs the payloads, flushes the new state, switches to it atomically, resets its log,
+//!    and acknowledges, in that order. If a node starts with a catalog that is ahead of its log, it finishes these
+//!    steps.
+//!
+//! The leader aborts a transfer that stalls or retains too much (`snapshot_exports.rs`).
+//!
 //! # Example
 //!
 //! In a single-node cluster, a put is ready as soon as its payload is durable, and its entry may enter the log.

@@ -1,7 +1,7 @@
 //! Tiered storage in a bucket: packing, eviction, cold reads, checkpoints and pack removal.
 //!
-//! The catalog records which blocks exist and where; this module moves the data. See `docs/design/bucket.md` for the
-//! design.
+//! The catalog records which blocks exist and where; this module moves the data. `docs/design/bucket.md` follows a
+//! block through its life cycle.
 //!
 //! # Structure
 //!
@@ -14,6 +14,51 @@
 //!   read                 a block that has no local copy
 //!   PackUploader         one pack: reserve, upload, read back, locate, seal
 //! ```
+//!
+//! # Rules
+//!
+//! Mutation tests cite these rules by number, as in `bucket rule 1`.
+//!
+//! 1. **Every block has a local payload or a verified location in a pack.** Damage never removes a location. It only
+//!    flags the pack, which stops eviction until the blocks are repacked. If a missing pack reappears, nothing is lost.
+//! 2. **Object keys are never reused, and only an open pack accepts blocks.** A delayed DELETE can't remove a new pack,
+//!    and a delayed `Locate` can't point to a deleted one.
+//! 3. **A DELETE requires committed, irreversible state**, so a deposed leader can do no harm. The sweep for orphaned
+//!    objects deletes only ids that have no record and are below the applied position of its catalog view.
+//! 4. **`Locate` never creates a block record, and a delete removes the location.** A block that is put again is queued
+//!    for packing again.
+//! 5. **A local copy is kept until the log entry that needs it is compacted.** A leader therefore has the payload of
+//!    every entry that it can send.
+//! 6. **A put of an already packed block still carries the payload**, because other members may have evicted it. Rule 5
+//!    applies to the new entry.
+//! 7. **A missing object never means that the block is absent.** It may have been repacked, so the reader gets a read
+//!    index and looks again.
+//! 8. **A snapshot transfer fetches every unpacked payload.** Eviction checks both the current catalog and the one
+//!    being received.
+//! 9. **A checkpoint has a manifest only if it is complete.** It retains every pack that it needs, and is dropped only
+//!    once a newer manifest exists. Only lost blocks are omitted, and the manifest counts them.
+//! 10. **A bucket outage causes backpressure, never data loss.** Age alone never causes eviction, and bucket commands
+//!     work on a full disk.
+//! 11. **Only one cluster history writes to or deletes from a prefix.** A restore either copies to a new prefix or
+//!     fences off the original cluster (`takeover.rs`).
+//! 12. **A forced recovery starts a new epoch.** Eviction waits until the catalog has been compared with the bucket.
+//!     Until objects from earlier epochs are adopted, they are neither deleted nor relied on for eviction.
+//! 13. **A delete hides data, and only a purge guarantees erasure.** The catalog records since when each pack has
+//!     contained deleted data. A purge rejects uploads that are based on an earlier state.
+//! 14. **A cluster whose bucket holds a newer history deletes nothing there, and refuses writes.**
+//!
+//! A *move* switches a running cluster to a copy of its prefix. Packs and checkpoints are frozen meanwhile, so copying
+//! a second time completes the copy. The move changes the attachment id, so the catalog rejects uploads that went to
+//! the old prefix.
+//!
+//! # Design decisions
+//!
+//! - **The block store doubles as the disk cache.** A second store would need its own size limit, checks and deletes.
+//!   Access statistics are kept in memory, so local reads cause no writes. The cost is that eviction leaves holes in
+//!   segments, which must be compacted.
+//! - **A block is cached on its first read.** Waiting for a second read would download every popular block twice.
+//! - **Readers declare which blocks they need next** (`BlockAccess::read_ahead`). Guessing from offsets can't tell one
+//!   large file from many small ones.
 //!
 //! # Caller requirements
 //!

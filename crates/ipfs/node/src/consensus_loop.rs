@@ -12,6 +12,9 @@
 //! | `snapshot`, `audit`, `dump` | Hold a fixed view of the catalog for a transfer, a comparison or a backup. |
 //! | `http`, `swarm`, `bucket` | Separate tokio runtimes, so that hashing and encryption for them never delay a heartbeat. |
 //! | `http-accept` | Accepts connections, and serves their health checks. |
+//!
+//! Consensus and the data plane share a thread, because storing and reclaiming a block must be ordered with the core's
+//! steps.
 
 use std::sync::Arc;
 

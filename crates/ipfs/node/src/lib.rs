@@ -114,7 +114,7 @@
 //! - During a catalog alarm, garbage collection is stopped and nothing is deleted from the bucket.
 //! - A block is evicted only after its pack is verified and its log entries are compacted. An object is deleted from
 //!   the bucket only on the basis of committed, irreversible state, and through the delete guard. A cluster that was
-//!   replaced refuses writes. `docs/design/bucket.md` has the rules.
+//!   replaced refuses writes. The module `tiering` of `blockraft-node-core` has the rules.
 //! - Only pins fetch from the IPFS network; reads never do.
 //!
 //! # Limits

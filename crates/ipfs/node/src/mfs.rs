@@ -1,5 +1,8 @@
 //! The cluster's MFS (Mutable File System): one reference names the root, and a compare-and-swap moves that reference.
 //!
+//! The reference is `blockraft/files`. MFS is an ordinary DAG, so snapshots, backups and the gateway need no special
+//! handling.
+//!
 //! # Small changes
 //!
 //! 1. Changes queue up on the node. One task waits for the node's commit permit, and reads the root with a read index.

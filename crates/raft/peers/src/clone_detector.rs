@@ -1,4 +1,14 @@
 //! Detects two processes that run as the same node, so that one of them exits.
+//!
+//! A process that connects while another process of its node is connected is either a restart or a clone. A clone is
+//! refused, and exits. For an IPFS node with QUIC, it is a clone if it doesn't dial from the member's address, and the
+//! connected process acknowledges a packet within 3 s. With a custom transport, and in any `RaftNode`, it is one if the
+//! displaced process reconnects within 1 s. These waits also delay a restart after a crash.
+//!
+//! Nodes may meet the two processes in different orders, and only one must exit. So a node tells the newcomer to exit
+//! only if it has heard the other process in consensus, as a leader has. Otherwise the newcomer waits.
+//!
+//! Safety doesn't depend on these timeouts: if both processes are admitted, only one can continue in consensus.
 
 use std::collections::{BTreeMap, VecDeque};
 

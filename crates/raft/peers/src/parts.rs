@@ -11,6 +11,13 @@
 //!
 //! Numbers are little-endian. A receipt repeats the header of a part with its own kind, and has no bytes. Kind 4 is a
 //! [health report](crate::conditions).
+//!
+//! Each part counts as contact. This only postpones elections and retransmissions: it never confirms a commit or a
+//! read. A driver that uses `TransportOutbox` directly sends whole messages, so its election timeout must exceed the
+//! transfer time of the largest one.
+//!
+//! Heartbeats don't overtake large messages. That would require a send window above the transport, which would limit
+//! throughput between distant members.
 
 use core::time::Duration;
 use std::collections::BTreeMap;

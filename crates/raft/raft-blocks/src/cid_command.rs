@@ -1,4 +1,15 @@
 //! The commands of [`CidBlocks`](crate::CidBlocks), and their encoding in the log and in snapshots.
+//!
+//! A command is a format number, a CID and optional bytes:
+//!
+//! | format | command | bytes |
+//! |---|---|---|
+//! | 64 | a put or a delete | the block, or none for a delete |
+//! | 65 | an adoption without a mark, which always takes effect | none |
+//! | 66 | an adoption with a mark | the mark |
+//! | 67 | `ignore_codecs` | none |
+//! | 68 | a command of a `StateLogic`, see `state/command.rs` | none |
+//! | 69 | an adoption by multihash | the mark |
 
 use core::fmt;
 use core::marker::PhantomData;

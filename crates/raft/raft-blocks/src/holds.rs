@@ -1,4 +1,12 @@
 //! Holds: the references that keep a listed block from being deleted.
+//!
+//! Holds are recorded from protocol 2 on. The switch precedes the first command that reaches the blocks from a batch in
+//! format 2, which `applied_protocol` of `blockraft-raft` reports. It therefore passes through any wrapper that applies
+//! its commands on the member's thread. The row of the list's rules then starts with the byte 2, which releases of
+//! protocol 1 refuse.
+//!
+//! A key without a record is held by CID. The logic holds it too if the group had both blocks and keys of a logic when
+//! it reached protocol 2.
 
 use std::collections::BTreeSet;
 

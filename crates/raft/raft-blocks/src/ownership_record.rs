@@ -1,4 +1,11 @@
 //! The record that a member keeps about its store, and the format of the store's label.
+//!
+//! The label is `blockraft group GROUP member ID claim NUMBER`, followed by "taken over" while the member runs with
+//! `take_over_store`. The number rises with each claim, so a volume that returns after its mount point was refilled
+//! isn't recognised.
+//!
+//! The file `store-record` in the Raft directory has the version 1, and then the fields of `OwnershipRecord` in
+//! postcard's encoding. The record is empty in a new directory, and an old directory may lack the file.
 
 use std::io;
 

@@ -4,6 +4,9 @@
 //! The adopting member reads the [mark](RecentDeletes::mark), which is the sequence number of the next delete, then
 //! checks its store, and includes the mark in its adoption command. The deletes are part of the replicated state, since
 //! a member may receive a snapshot between the delete's entry and the adoption's.
+//!
+//! Deletes are recorded from the first adoption with a mark on. An adoption has no effect if its block was deleted
+//! since its mark, or if those deletes are no longer known.
 
 use std::collections::VecDeque;
 

@@ -2,6 +2,8 @@
 //!
 //! Release 0.7.0 ignores the body, and sends none. A message and its body arrive together, so a message without one proves that
 //! its sender has protocol 1.
+//!
+//! Inquiries, their responses, fetches and status messages carry an announcement.
 
 use serde::{Deserialize, Serialize};
 

@@ -98,7 +98,7 @@ pub(crate) enum Message {
     /// Further details about the sender's block store. Sent before each `Blocks` message.
     Store(StoreCondition),
     /// Sent before each `Blocks` message that reports a full store. Says whether the cause is the volume with the
-    /// sender's replicated state.
+    /// sender's replicated state. Members of protocol 1 ignore it.
     Volume {
         is_full: bool,
     },

@@ -16,6 +16,8 @@
 //! clock, nodes measure the time since an import's last keep-alive. A proposal to expire an import specifies the last
 //! entry known to have kept the import alive, so that a late proposal can't end an import that was kept alive in the
 //! meantime.
+//!
+//! A single block without links needs no import, because the put and its pin usually share one log entry.
 
 use std::collections::BTreeMap;
 

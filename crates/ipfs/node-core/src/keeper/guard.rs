@@ -1,4 +1,10 @@
 //! Keeps garbage collection (GC) from deleting blocks that incomplete pins don't hold yet. Such blocks may be old.
+//!
+//! Before collecting, a node walks the DAGs of pins that are making progress, and skips their blocks. A pin that starts
+//! after the last walk may lose blocks, and then stays incomplete.
+//!
+//! Continuous GC also needs the age of each block. The catalog has no clock, so each node samples its applied index
+//! over time.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};

@@ -7,6 +7,10 @@
 //! with an unknown outcome may be submitted again only if a session ensures that it is executed only once, or if the
 //! command is [idempotent](AnyCommand::is_idempotent). From then on the machine never responds with "not written",
 //! since the first attempt may have succeeded.
+//!
+//! A node doesn't replicate a block again if it is present and the local copy is intact. If most of a client's recent
+//! blocks were such duplicates, the client sends only hashes first. It skips this shortcut after abandoning a write,
+//! because that write can still take effect.
 
 use core::time::Duration;
 

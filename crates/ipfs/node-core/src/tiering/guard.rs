@@ -3,6 +3,9 @@
 //! The catalog can't prove that: it may come from an old disk, and it knows nothing of takeovers and forced recoveries
 //! that happened without it. So the prefix is searched for the markers and saved states of other histories.
 //!
+//! Objects are deleted only through a `DeleteGuard`. It requires that no catalog alarm is raised, that the cluster's
+//! *marker* object exists, and that a listing in the last 30 seconds found no sign of another history.
+//!
 //! Each member checks at startup, every ten minutes, and when a member reports a new failure. The check also precedes
 //! every checkpoint and restore point, since a new state would hide the evidence of a newer history.
 //!

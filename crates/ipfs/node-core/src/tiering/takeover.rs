@@ -17,6 +17,9 @@
 //!    cluster's.
 //! 4. **All copies of a block stay available until adoption.** The takeover may choose a pack that a delayed DELETE
 //!    then removes, and the sweep recovers those blocks from the other packs.
+//!
+//! This needs neither clocks nor conditional writes, but the object store must provide read-after-write consistency,
+//! including for listings.
 
 use core::time::Duration;
 use std::collections::BTreeSet;

@@ -1,4 +1,13 @@
 //! Named references to CIDs, and the pins that keep their targets and versions.
+//!
+//! The catalog moves a pin with each reference that keeps versions or is a site. A node gives every other reference
+//! such a pin when it is first set. Before it deletes blocks, the node also looks for references without one, such as
+//! those from an old backup. A tenant's deployment is charged to that tenant, and a pin that is added later has no
+//! owner.
+//!
+//! Such a pin may take long to fill. In a cluster with references, a block deletion therefore obeys the same guard as
+//! GC: it waits while an incomplete pin may need the block, and after the request timeout it is refused as overloaded,
+//! so that clients retry.
 
 use core::iter::once;
 use core::time::Duration;

@@ -3,6 +3,8 @@
 //! A [`CidCommand`] keeps its encoding, so that a group that switches from `CidBlocks` can still read its log. An
 //! application's command has the same three fields, with the format 68 and empty contents, and then a fourth. The name
 //! of that field tells the type check that earlier commands lack it.
+//!
+//! That field is `$extension`, and has the application's command and the attached puts.
 
 use core::fmt;
 use core::marker::PhantomData;

@@ -1,6 +1,8 @@
 //! The file `identity`, which ties a member's storage to an id and to a group.
 //!
 //! Its format byte is the group's protocol version, so a release that lacks this protocol refuses the storage.
+//!
+//! It has the member's id and incarnation, and the group's first configuration.
 
 use std::io;
 
