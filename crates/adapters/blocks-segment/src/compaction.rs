@@ -9,6 +9,9 @@
 //! segment is marked, all tombstones in later segments are treated as live.
 //!
 //! A segment with unreadable data is kept: a disk that recovers may still return the data.
+//!
+//! The segment that is still being written is compacted only once it is full, unless space is low. Without a size
+//! limit, it is also compacted once half of it, and at least 32 MiB, is deleted.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

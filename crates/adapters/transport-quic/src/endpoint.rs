@@ -1,4 +1,7 @@
 //! The configuration of quinn: flow control windows, timeouts, datagram size and keys.
+//!
+//! All QUIC endpoints of an IPFS node share one runtime, so that on small machines the datagrams of many tasks share
+//! system calls.
 
 use std::io;
 use std::net::SocketAddr;

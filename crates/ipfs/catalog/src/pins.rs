@@ -9,6 +9,10 @@
 //!   replacement.
 //! - Publishing moves a reference only if the target has a complete pin.
 //! - Deleting a pinned block has no effect.
+//!
+//! A pin is built and released by a series of commands, each of which covers a limited number of blocks, so it can be
+//! of any size. The catalog can't parse any codec. When a pin lacks links, the node reads the blocks and proposes their
+//! links in batches.
 
 pub(crate) mod claims;
 pub mod gradual;

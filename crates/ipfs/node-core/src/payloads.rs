@@ -42,6 +42,10 @@
 //!
 //! The leader aborts a transfer that stalls or retains too much (`snapshot_exports.rs`).
 //!
+//! If no connected peer has a block, the follower fetches the rest, and requests a newer snapshot, in which the block
+//! may be deleted. It installs a snapshot without a block only if all members report no copy. A snapshot with more than
+//! 65,536 lost blocks is never installed.
+//!
 //! # Example
 //!
 //! In a single-node cluster, a put is ready as soon as its payload is durable, and its entry may enter the log.

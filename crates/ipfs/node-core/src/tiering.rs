@@ -15,6 +15,15 @@
 //!   PackUploader         one pack: reserve, upload, read back, locate, seal
 //! ```
 //!
+//! # Life cycle of a pack
+//!
+//! The leader verifies queued blocks, builds a pack, and commits `Reserve`. It uploads the pack and its index, reads
+//! the pack back, and commits `Locate` and `Seal`. A new leader seals any packs that its predecessor abandoned. Each
+//! member then evicts its own copies, and skips any that were used while it checked the catalog.
+//!
+//! Once most of a pack is garbage, the leader repacks the rest. It then commits `Condemn`, waits for the deletion
+//! delay, deletes the object, and commits `Forget`.
+//!
 //! # Rules
 //!
 //! Mutation tests cite these rules by number, as in `bucket rule 1`.

@@ -1,5 +1,7 @@
 //! Supervises the node's background tasks. If one dies, the node is stopped, because it would otherwise look healthy
 //! while leaving work undone.
+//!
+//! A task dies if it panics or returns early, and the node reports its name. The `blockraft` binary exits on any panic.
 
 use core::panic::AssertUnwindSafe;
 use core::time::Duration;

@@ -2,6 +2,10 @@
 //!
 //! A token is a named reference of the catalog. The token's record is embedded in the reference's CID, so every replica
 //! has all tokens, and tokens need no log command of their own. Of the secret, only the hash is stored.
+//!
+//! Tokens are replicated, so a replica can lack both a new token and a revocation. Only a `Linearizable` read can
+//! reject a well-formed token, because clients don't retry after a 401. A `Local` read can accept one during a short
+//! lease.
 
 use core::fmt;
 use core::str::FromStr;

@@ -3,6 +3,13 @@
 //! The state machine is flushed first. Then the log drops the entries that every member has stored, and the oldest of
 //! those that some member still lacks. It does so in small steps, because appends wait while a log store deletes
 //! entries.
+//!
+//! At startup, an IPFS node reads its whole log, and verifies the stored copy of each inlined block, since the log may
+//! have the only intact one. To keep restarts short, it compacts long before the limits whenever all members have the
+//! entries.
+//!
+//! Unapplied entries can't be dropped, so an IPFS node accepts no more than 512 MiB of them, or twice `log_bytes_max`
+//! if that is more.
 
 use std::collections::VecDeque;
 

@@ -6,6 +6,10 @@
 //!
 //! The marker file `index.damaged` exists until the directory is empty. After a crash, every engine and release
 //! therefore finishes the removal. The directory itself stays, since it may be a mount point.
+//!
+//! A rebuilt index knows only what the segments say. The blocks of a lost segment or a damaged last commit are then
+//! absent instead of damaged, and blocks that a lost segment deleted may be present again. In a replicated store, the
+//! list still names the missing ones.
 
 use std::fs::{self, DirEntry};
 use std::io;

@@ -5,6 +5,10 @@
 //!
 //! Continuous GC also needs the age of each block. The catalog has no clock, so each node samples its applied index
 //! over time.
+//!
+//! GC pauses entirely if such a DAG is unreadable, or has more than 65,536 blocks or 256 non-raw blocks. The pause ends
+//! when the pin completes or is removed, or after two minutes without progress unless the bucket is failing. A pin that
+//! only waits for missing blocks causes no pause.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};

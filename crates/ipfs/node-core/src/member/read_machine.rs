@@ -3,6 +3,9 @@
 //! The machine returns the next step, given the results so far. It never waits, so a simulator reads by the same rules
 //! as a node. This module implements the guarantee of `Confirmed`: presence may be stale only with respect to deletes
 //! younger than an election timeout, absence never.
+//!
+//! A read index is normally confirmed by a round of heartbeats. With three voters, the request of an up-to-date
+//! follower replaces the round.
 
 use std::sync::Arc;
 

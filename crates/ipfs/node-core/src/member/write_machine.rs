@@ -11,6 +11,14 @@
 //! A node doesn't replicate a block again if it is present and the local copy is intact. If most of a client's recent
 //! blocks were such duplicates, the client sends only hashes first. It skips this shortcut after abandoning a write,
 //! because that write can still take effect.
+//!
+//! A node computes a block's CRC32C checksum before its hash, so a later match shows that these are still the bytes
+//! that were hashed. The checksum misses one corruption in four billion, and can't detect memory corruption that
+//! happened before it was computed. Such a copy is repaired only when its own node hashes it.
+//!
+//! Other members verify the checksum and trust the sender's hash, unless their store or the sender's protocol version
+//! has no checksums. A follower forwards a command batch once, tagged with the leader's term, and the leader rejects it
+//! in any other term.
 
 use core::time::Duration;
 
