@@ -5,6 +5,17 @@
 //! ```
 //!
 //! With the arguments `serve --data DIR`, the program is one server, as `cargo xtask cluster --server-program` needs.
+//!
+//! Your own program must meet the same requirements:
+//!
+//! | the program gets | it must |
+//! |---|---|
+//! | the arguments `serve --data DIR`, at every start | start `Server::builder(DIR)` in this process; a wrapper script uses `exec`. Never create a missing `DIR` |
+//! | in `DIR`: identity, members and the run's settings | listen on `context.address()`, whose TCP port is free |
+//! | a log file as standard output and error | print `tracing` events at level `info` and above. The test scans them for alarms, and fails if the log has no events |
+//! | `BLOCKRAFT_THREADS`, a number | give its runtime that many threads, or else `--threads` has no effect |
+//! | SIGTERM | call `shutdown`. SIGKILL follows after 60 seconds |
+//! | an error from `start`, or from `shutdown` after `stopped` | print it with `{:#}` as the last line. Exit with 6 for `ErrorKind::Removed`, otherwise with 1 |
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "an example reports its steps")]
 
 #[path = "../../base/transport/examples/tcp_transport.rs"]

@@ -40,6 +40,22 @@
 //! For a cluster, give each member a [`ClusterPlan`], or make all data directories with [`init::form`].
 //! `examples/own_transport.rs` runs three members over TCP.
 //!
+//! # Find an API
+//!
+//! - **Blocks:** `Node::get_many` and `Node::batch` read one consistent view. `Block::hash_many` and `verify_many` hash
+//!   fast. `blockraft-blockstore` provides the `Blockstore` trait.
+//! - **Retries:** `Client` applies a write once, even if its response is lost. With a `Node`, use `Session`.
+//! - **Pins and references:** `pin_set`, `open_import`, `collect` and `change_reference` of `Client` and `Node`, and
+//!   `Import::publish`.
+//! - **Latency:** `Client::put_times_of` and `Node::put_times`.
+//! - **Stores:** `BlockStore::vouched` skips rehashing, and `open_bounded` limits open files.
+//! - **Operation:** `MembershipChange`, `Authority::succeed` to rotate the CA, and `QuicTransport::refuse_keys` to
+//!   revoke keys. For a damaged log, use `RocksLog::salvage_around` and `forced_recovery`.
+//! - **Tokens and tenants:** the module `http_tokens` and `Client::set_owner`, with the `admin` client credentials.
+//! - **Maintenance:** `Client::can_stop`, and `Client::begin_catalog_audit` with `catalog_audit_of`.
+//! - **Backups:** the module `backup`, whose `RootRestore` restores one DAG.
+//! - **Your own tasks:** `Node::task_watch` stops the server when one of them dies.
+//!
 //! # Guarantees
 //!
 //! These also apply with custom components:

@@ -1,6 +1,25 @@
 //! A template for `cargo xtask cluster --block-program`. Replace the store, the log or the transport with your own.
 //!
-//! `docs/rust/fault-tests.md` describes the protocol on standard input and output.
+//! `docs/rust/fault-tests.md` describes the protocol on standard input and output. For a block store, it differs:
+//!
+//! - The store is the file or directory `DIRECTORY/store`. Keep the block list outside of it, in the Raft directory.
+//! - The environment variable `STORE` repeats `--store`, and may be ignored.
+//! - The environment variable `TRANSPORT` is `quic` or `tcp`. With `--transport`, the relays must see only UDP or only
+//!   TCP.
+//! - The log must be short, and the program must print events from the level `info` on: the test requires an
+//!   `installed_snapshot`.
+//! - The requests below replace `set` and `get` of the template `fault_test.rs`. A block is a line of up to 100 KiB,
+//!   with only letters, digits and hyphens.
+//!
+//! | request | call | response |
+//! |---|---|---|
+//! | `put CID TEXT`, `delete CID` | `append_entry` | the reply: `true` or `false` |
+//! | `get CID` | `read` with `CidBlocks::get` | `None` or `Some("TEXT")` |
+//! | `stored CID` | the store's own `get` | `None` or `Some("TEXT")` |
+//! | `missing` | `read` with `CidBlocks::missing_blocks` | `None` or `Some(COUNT)` |
+//!
+//! `--control skipped-flush` sets `SKIP_FLUSH`, and with `--power-cut` also `POWER_CUT`. Without a power cut, this
+//! program then deletes its store at each start, because unflushed files survive a kill.
 #![expect(clippy::print_stdout, reason = "the responses are the output")]
 
 #[path = "../../base/transport/examples/tcp_transport.rs"]

@@ -1,6 +1,16 @@
 //! A template for `cargo xtask cluster --raft-program`. Replace the log or the transport with your own.
 //!
-//! `docs/rust/fault-tests.md` describes the protocol on standard input and output.
+//! `docs/rust/fault-tests.md` describes the protocol on standard input and output. These are its requests:
+//!
+//! | request | call | response |
+//! |---|---|---|
+//! | `set KEY VALUE` | `append_entry` | the previous value: `was None` or `was Some("VALUE")` |
+//! | `get KEY` | `read` | `None` or `Some("VALUE")` |
+//! | `add ID HOST:PORT` | `add_member` | `added` |
+//! | `remove ID` | `remove_member` | `removed` |
+//! | `stats` | `stats` | any line, which contains `state: Leader` only on the leader |
+//!
+//! Keys and values have only letters, digits and hyphens.
 #![expect(clippy::print_stdout, reason = "the responses are the output")]
 
 use std::{collections::BTreeMap, env, io, thread};

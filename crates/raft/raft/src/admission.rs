@@ -7,6 +7,8 @@
 //! applied it. Further commands wait in the member's queue, where they can still be refused without any effect.
 //!
 //! The window uses the mean cost of all commands. [`kinds`] adds a limit for each kind of command.
+//!
+//! A member sends at most 2 MiB, or two larger calls, per round trip.
 
 pub(crate) mod backlog;
 pub(crate) mod cost;

@@ -6,6 +6,10 @@
 //!
 //! The responses carry the versions and the command types of their senders, so a member knows those of its group before
 //! it starts.
+//!
+//! A wiped member that bootstraps alone creates a second group, and stops when a former peer returns. Only a member
+//! that bootstrapped alone ever gives way. If its group has grown, it stops only when two peers object and it still
+//! lists only itself.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};

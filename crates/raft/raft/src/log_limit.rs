@@ -2,6 +2,11 @@
 //!
 //! A large state needs a longer log than `max_log_bytes`, since the log must keep all that is written while a snapshot
 //! is stored or sent. So the limit rises by twice the size of the snapshot. A small volume lowers it.
+//!
+//! With a `Database` or a local snapshot, the full snapshot counts only during a transfer.
+//!
+//! A compaction keeps at most a quarter of the limit for lagging members. A follower that reaches the limit stores no
+//! further commands, and catches up later.
 
 use core::sync::atomic::{AtomicU64, Ordering};
 use core::time::Duration;

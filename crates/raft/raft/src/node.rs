@@ -294,6 +294,9 @@ impl<A: App> RaftNode<A> {
     ///
     /// Commands that were sent already have four election timeouts to get their replies. All others fail without effect.
     /// A durable block store that hangs is given up after one or two request timeouts, and stays open until its call returns.
+    ///
+    /// The call cancels snapshots and restores at their next write or read. After two seconds, it leaves further
+    /// committed entries to the next start. It can't interrupt a call of your application, or a read.
     pub async fn shutdown(&self) {
         self.0.shared.shutdown.notify_one();
         self.stopped().await;

@@ -9,6 +9,9 @@
 //!
 //! A custom transport doesn't say which end dialled. So a member that was dialling a removed one first hangs up and stops
 //! dialling, and reports the removal on the next connection (`guarded.rs` in `blockraft-peers`).
+//!
+//! A fenced member stops with `Removed` if the survivor keeps refusing it and it can't reach a majority of the old
+//! voters for 15 seconds. The fence is stored in the file `fenced`.
 
 use core::fmt;
 use std::collections::BTreeSet;

@@ -53,6 +53,23 @@ use crate::simulation::report::Report;
 /// - In the seeds with leader priorities, a member of the highest priority leads after the faults, and stays the leader.
 /// - Nothing panics, no member stops without a cause, and every member serves after the faults.
 ///
+/// # Causes of failures
+///
+/// After the faults, the seed's commands are replayed on further copies, with larger transactions, delayed snapshots
+/// and restarts. Every copy must match a reference copy that applies and commits one command at a time.
+///
+/// A failure names its likely cause. Typical ones are:
+///
+/// - hash map iteration order, a clock, randomness or shared data in `apply`;
+/// - an `apply_batch` whose result depends on where a batch ends;
+/// - a field that a snapshot omits, old state that `restore` keeps, or a `snapshot` that reads the live state;
+/// - a database that doesn't see its own uncommitted writes, writes outside the transaction, or doesn't store a cached
+///   value;
+/// - a `command_version` that exceeds `app_version`.
+///
+/// If a snapshot holds a lock that blocks `apply`, a second thread writes it after a real-time timeout. That adds a few
+/// seconds to the test.
+///
 /// # Limits
 ///
 /// A seed reproduces the same commands and faults as long as the versions of the crates stay the same. It doesn't
@@ -110,6 +127,8 @@ impl Simulation {
     /// `new_storage` creates an empty location for one database, such as a temporary directory, and `open` starts the
     /// application there. To restart it, the simulation drops it, perhaps in the middle of a transaction, and calls
     /// `open` again. The database may then have lost the commits since the last `sync`, but never a part of one.
+    ///
+    /// The generator and the fingerprint are never called during a transaction.
     #[doc(alias = "reopen", alias = "restart")]
     pub fn with_database<S: Send + Sync + 'static, A: App<Reply: PartialEq + Debug>, F: PartialEq + Debug>(
         new_storage: impl Fn() -> S + Send + Sync + 'static,

@@ -1,5 +1,24 @@
 //! Transfers leadership when the leader can't store payloads, has a full or damaged log, or applies too slowly, and
 //! steps down when its disk stalls.
+//!
+//! In a `RaftNode`, the leader hands over, and logs `obstructed_leader_hands_over`, in these cases, provided that
+//! another voter has no such problem:
+//!
+//! - It has been behind that voter in applying commands for `request_timeout`, and at least ten seconds, not counting
+//!   its own reads.
+//! - Its log has been full for three seconds.
+//! - It fails to write a snapshot for another member, or writes none of it for 30 seconds.
+//! - It can't read a log entry that a follower needs.
+//!
+//! A leader whose log writes stall steps down after about 0.5 s if another voter keeps writing, and otherwise after
+//! 1.5 s. It waits ten seconds if it hears no majority of other voters, and stays in a group of one or two.
+//!
+//! A long read at the leader holds up no follower until the leader's log is full, so `while_leader` tasks finish. If
+//! all members are equally slow, leadership stays.
+//!
+//! A leader that can't commit steps down, and doesn't campaign for a while, so that another member can take over. In an
+//! IPFS node, one that applies entries later than another voter hands over after three seconds, because its followers
+//! wait for its results.
 
 use std::collections::BTreeMap;
 

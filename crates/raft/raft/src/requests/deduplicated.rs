@@ -25,6 +25,9 @@ use crate::snapshot::{Snapshot, SnapshotReader, decode, encode, encode_readable,
 /// while it is among the last 100,000. The ids and up to 32 MiB of their replies are part of the replicated state, so a retry may
 /// go to any member, also after a restart. An application with a [`Database`] must provide [`Database::request_table`].
 ///
+/// The age of an id comes from the log entry of its `Request`. So an `App` that wraps this one must have the `Request`
+/// in its own command, and pass it on. Requests that it builds within `apply` are remembered only by count.
+///
 /// The wrapper changes the encoding of commands. To add it to an existing group, bootstrap a new group from a backup.
 #[doc(alias = "Session", alias = "IdempotencyKey", alias = "ExactlyOnce")]
 pub struct Deduplicated<A> {
