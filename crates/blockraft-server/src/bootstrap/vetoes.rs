@@ -1,6 +1,14 @@
 //! Evidence that an empty member's cluster already exists, which forbids a bootstrap.
 //!
 //! The listed members can't supply this evidence if the list is incomplete, or if all their volumes are unmounted.
+//!
+//! Three checks keep members from bootstrapping the same cluster again:
+//!
+//! - A member records its cluster on the host. On an empty volume, it can then be admitted, but refuses a bootstrap.
+//! - Before a bootstrap, the first member listens for 4.5 seconds for existing members that its list lacks. If one
+//!   connects, it refuses a bootstrap, also after a restart.
+//! - A cluster that still has its first members watches for a member with an id that it never assigned. A node that
+//!   meets one logs `fenced_as_second_cluster`, and refuses writes.
 
 use core::time::Duration;
 use std::fs;

@@ -5,6 +5,7 @@
 //! plan.toml                      the member's name and the list of members, as of the last start
 //! client/                        the directory of the client `admin`, which follows the membership
 //! ca.pem ca.key cluster.toml     the authority, as in the directory that `init` makes
+//! issued/                        the records of the issued clients
 //! ```
 
 use core::time::Duration;

@@ -31,6 +31,9 @@
 //!
 //! Tenants can't be granted references under `blockraft/`. A tenant can't be removed while it has pins or uploads, or
 //! lose permission to share while it has shared pins.
+//!
+//! A version remains the tenant's after a rollback only if the tenant still has a complete pin on it. If the tenant's
+//! quota has no space for the reference's pin, that pin has no owner, and lasts until the next move.
 
 pub(crate) mod change;
 pub(crate) mod charges;

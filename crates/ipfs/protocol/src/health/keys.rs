@@ -1,5 +1,9 @@
 //! Finds problems with IPNS keys: keys that no member or only one member has, damaged key files, and duplicate key
 //! names.
+//!
+//! A damaged key file counts as missing. The member replaces it with another member's copy within seconds of reading
+//! it, and rereads its key files every ten minutes. Until the repair, the verdict is `degraded`. `blockraft key import`
+//! also replaces the file.
 
 use blockraft_types::NodeId;
 
