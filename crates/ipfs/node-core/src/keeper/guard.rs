@@ -1,4 +1,14 @@
 //! Keeps garbage collection (GC) from deleting blocks that incomplete pins don't hold yet. Such blocks may be old.
+//!
+//! Before collecting, a node walks the DAGs of pins that are making progress, and skips their blocks. A pin that starts
+//! after the last walk may lose blocks, and then stays incomplete.
+//!
+//! Continuous GC also needs the age of each block. The catalog has no clock, so each node samples its applied index
+//! over time.
+//!
+//! GC pauses entirely if such a DAG is unreadable, or has more than 65,536 blocks or 256 non-raw blocks. The pause ends
+//! when the pin completes or is removed, or after two minutes without progress unless the bucket is failing. A pin that
+//! only waits for missing blocks causes no pause.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
