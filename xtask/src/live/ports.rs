@@ -50,7 +50,7 @@ fn loopback(port: u16) -> SocketAddr {
 }
 
 /// Above well-known services, and below the default ephemeral range of Linux.
-const PORTS: Range<u16> = 10_000..32_768;
+pub const PORTS: Range<u16> = 10_000..32_768;
 const BLOCK: u16 = 64;
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 
 use xtask::live::signal::Signal;
 
-use crate::harness::{Fixture, PROGRAM, SingleNode, TEST_TIMEOUT, program};
+use crate::harness::{Fixture, PROGRAM, SingleNode, TEST_TIMEOUT, program, reserved_address};
 
 /// A stream whose next write blocks, and its reading end.
 fn blocked_stream() -> (Stdio, UnixStream) {
@@ -44,7 +44,7 @@ fn a_node_with_a_blocked_standard_output_serves_and_stops_on_sigterm() {
     let settings = fixture.dir().join("settings.toml");
     std::fs::write(&settings, crate::http_client::HTTP_API).unwrap();
     let mut serve = program(fixture.dir());
-    serve.args(["serve", "--threads", "1", "--listen", "127.0.0.1:0", "--config"]).arg(settings).stdout(stdout);
+    serve.args(["serve", "--threads", "1", "--listen", &reserved_address(), "--config"]).arg(settings).stdout(stdout);
     fixture.spawn(1, &mut serve, None);
     let metrics = fixture.http(1).request("GET /metrics", None);
     assert!(metrics.text().contains("blockraft_log_lines_dropped_total 0\n"));

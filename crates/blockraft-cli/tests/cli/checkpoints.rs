@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::harness::{SingleNode, TEST_TIMEOUT, run_in, wait_until};
+use crate::harness::{SingleNode, TEST_TIMEOUT, reserved_address, run_in, wait_until};
 
 #[test]
 fn a_backup_restores_into_a_bucket_whose_checkpoints_are_read_and_never_changed() {
@@ -13,7 +13,8 @@ fn a_backup_restores_into_a_bucket_whose_checkpoints_are_read_and_never_changed(
     node.done(&["backup", "create", "safe"]);
     assert!(node.run(&["backup", "ls", "safe", "--points"]).stderr.contains("no restore point"));
     let restore = |node: &SingleNode, source: &str, dir: &str| {
-        let arguments = ["backup", "restore", source, "--data", dir, "--address", "127.0.0.1:0", "--bucket", &bucket];
+        let address = reserved_address();
+        let arguments = ["backup", "restore", source, "--data", dir, "--address", &address, "--bucket", &bucket];
         let run = node.run(&arguments);
         assert!(run.code == 0 && !run.stderr.contains("bucket.env"), "a folder needs no keys: {}", run.stderr);
         run.text().lines().find_map(|line| line.strip_prefix("  blocks: ")).unwrap().to_owned()

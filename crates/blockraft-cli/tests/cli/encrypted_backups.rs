@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use blockraft_blocks::{HashCode, Multihash};
 
-use crate::harness::{SingleNode, program};
+use crate::harness::{SingleNode, program, reserved_address};
 
 fn files(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let mut found = BTreeMap::new();
@@ -141,12 +141,13 @@ fn the_status_of_a_restored_cluster_tells_whether_its_own_backup_lacks_keys() {
     let mut node = SingleNode::start_with_settings(settings);
     node.done(&["key", "gen", "site"]);
     node.done(&["backup", "keygen", "key"]);
+    let address = reserved_address();
     // Each dump has the cluster's record of the backup before it.
     for line in [
         "backup create clear",
         "backup create safe --encryption-key key",
-        "backup restore clear --address 127.0.0.1:0 --data keyless",
-        "backup restore safe --address 127.0.0.1:0 --data complete --encryption-key key --with-keys",
+        &format!("backup restore clear --address {address} --data keyless"),
+        &format!("backup restore safe --address {address} --data complete --encryption-key key --with-keys"),
     ] {
         node.done(&line.split(' ').collect::<Vec<_>>());
     }

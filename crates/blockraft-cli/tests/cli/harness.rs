@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::Write;
+use std::net::SocketAddr;
 use std::ops::Deref;
 use std::path::Path;
 use std::process::{Command, ExitStatus, Output, Stdio};
@@ -11,6 +12,7 @@ use std::time::Duration;
 use serde_json::Value;
 use tempfile::{NamedTempFile, TempDir};
 use xtask::live::daemon::Daemon;
+use xtask::live::ports::{PORTS, free_address};
 use xtask::live::signal::Signal;
 use xtask::live::wait;
 
@@ -64,7 +66,7 @@ impl SingleNode {
     /// Starts a node by a command that runs [`PROGRAM`]. `stderr` replaces the log; a pipe is closed after the start.
     pub(crate) fn start_by(command: Command, stderr: Option<Stdio>, arguments: &[&str]) -> Self {
         let mut node = Self { fixture: Fixture::new(tempfile::tempdir().unwrap()), announced: Value::Null };
-        node.serve(in_dir(command, node.dir()), stderr, arguments);
+        node.serve(in_dir(command, node.dir()), stderr, &reserved_address(), arguments);
         node
     }
 
@@ -74,15 +76,18 @@ impl SingleNode {
     }
 
     pub(crate) fn start_again_with(&mut self, arguments: &[&str]) {
-        self.serve(program(self.dir()), None, arguments);
+        // Port 0 stands for the port that the data directory records.
+        self.serve(program(self.dir()), None, "127.0.0.1:0", arguments);
     }
 
-    fn serve(&mut self, mut command: Command, stderr: Option<Stdio>, arguments: &[&str]) {
-        command.args(["serve", "--json", "--listen", "127.0.0.1:0"]).args(arguments).stdout(Stdio::piped());
+    fn serve(&mut self, mut command: Command, stderr: Option<Stdio>, listen: &str, arguments: &[&str]) {
+        command.args(["serve", "--json", "--listen", listen]).args(arguments).stdout(Stdio::piped());
         let process = self.fixture.spawn(1, &mut command, stderr);
         self.announced = serde_json::from_str(&process.read_until("\n").unwrap()).unwrap();
         process.child.stdout = None;
         process.child.stderr = None;
+        let address: SocketAddr = self.announced["address"].as_str().unwrap().parse().unwrap();
+        assert!(PORTS.contains(&address.port()), "another socket could have taken {address}: use `reserved_address`");
     }
 
     /// The node's standard error since its last start.
@@ -225,6 +230,13 @@ pub(crate) fn run_in(dir: &Path, arguments: &[&str], stdin: &[u8]) -> Run {
     let Output { status, stdout, stderr } = process.wait_with_output().unwrap();
     writing.join().unwrap();
     Run { code: status.code().unwrap_or(-1), stdout, stderr: String::from_utf8(stderr).unwrap() }
+}
+
+/// An address for a new or restored node, which stays free until the node starts, and while it is down.
+///
+/// With port 0, the data directory would record an ephemeral port, which any client's socket can take meanwhile.
+pub(crate) fn reserved_address() -> String {
+    free_address().unwrap().to_string()
 }
 
 /// Waits until `holds`.

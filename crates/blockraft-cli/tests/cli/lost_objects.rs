@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::harness::{Run, SingleNode, TEST_TIMEOUT, shell, wait_until};
+use crate::harness::{Run, SingleNode, TEST_TIMEOUT, reserved_address, shell, wait_until};
 use crate::trio::Trio;
 
 /// A stopped node that has saved one block in a checkpoint, and then one more in each of two restore points.
@@ -261,7 +261,8 @@ fn restore(node: &SingleNode, target: &str, options: &[&str]) -> Run {
     if new.exists() {
         fs::remove_dir_all(new).unwrap();
     }
-    node.run(&[&["backup", "restore", target, "--json", "--data", "new", "--address", "127.0.0.1:0"], options].concat())
+    let address = reserved_address();
+    node.run(&[&["backup", "restore", target, "--json", "--data", "new", "--address", &address], options].concat())
 }
 
 fn objects(path: &Path) -> Vec<PathBuf> {

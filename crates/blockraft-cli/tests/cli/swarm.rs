@@ -8,7 +8,7 @@ use std::process::{Command, Stdio};
 
 use blockraft_blocks::{Block, Codec, HashCode};
 
-use crate::harness::{SingleNode, program};
+use crate::harness::{SingleNode, program, reserved_address};
 use crate::trio::Trio;
 
 /// A node that shares all its blocks, and its address.
@@ -137,7 +137,7 @@ fn only_an_encrypted_backup_has_the_keys_and_a_restore_brings_them_back_on_reque
     let objects = fs::read_dir(node.dir().join("safe/catalogs")).unwrap().map(|entry| entry.unwrap().path());
     let objects: Vec<_> = objects.filter(|path| path.to_str().unwrap().ends_with("keys.age")).collect();
     assert_eq!(objects.len(), 1);
-    let restore = "restore safe --encryption-key backup.key --address 127.0.0.1:0 --data";
+    let restore = format!("restore safe --encryption-key backup.key --address {} --data", reserved_address());
     assert_eq!(backup(&node, &format!("{restore} restored --with-keys")).code, 0);
 
     fs::remove_file(&objects[0]).unwrap();
@@ -210,7 +210,8 @@ fn keys_and_a_peer_id_are_imported_from_a_backup_into_a_running_cluster() {
     node.done(&["name", "publish", "--key", "site", "--allow-offline", "www"]);
     node.done(&["backup", "keygen", "backup.key"]);
     assert_eq!(run(&node, "backup create safe").code, 0);
-    assert_eq!(run(&node, "backup restore safe --data restored --address 127.0.0.1:0").code, 0);
+    let restore = format!("backup restore safe --data restored --address {}", reserved_address());
+    assert_eq!(run(&node, &restore).code, 0);
     node.kill();
     fs::write(node.dir().join("restored/blockraft.toml"), FETCHING).unwrap();
     node.start_again_with(&["--data", "restored"]);

@@ -3,7 +3,7 @@
 use std::fs;
 use std::net::TcpListener;
 
-use crate::harness::{SingleNode, program, run_in};
+use crate::harness::{SingleNode, program, reserved_address, run_in};
 
 #[test]
 fn a_node_prints_its_peer_id_and_addresses_and_keeps_the_id() {
@@ -29,7 +29,7 @@ fn a_wrong_or_taken_address_for_peers_fails_the_start() {
     let dir = tempfile::tempdir().unwrap();
     let refusal = |address: &str| {
         fs::write(dir.path().join("swarm.toml"), format!("swarm_listen = '{address}'")).unwrap();
-        let run = run_in(dir.path(), &["serve", "--listen", "127.0.0.1:0", "--config", "swarm.toml"], b"");
+        let run = run_in(dir.path(), &["serve", "--listen", &reserved_address(), "--config", "swarm.toml"], b"");
         assert!(run.code == 1 && run.stdout.is_empty(), "{}", run.stderr);
         run.stderr
     };
