@@ -71,7 +71,8 @@ pub trait Table: Send + Sync + fmt::Debug + 'static {
     }
 
     /// Recomputes [`TableDiskSpace::reusable_bytes`], or returns the space of removed data to the volume, unless that
-    /// was done recently. The call may read or rewrite the whole table, and may delay writes.
+    /// was done recently. The call may read or rewrite the whole table, possibly in the background, and may delay
+    /// writes.
     fn count_reusable_space(&self) {}
 
     /// Makes all batches written before the call durable.
