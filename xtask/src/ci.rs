@@ -4,6 +4,7 @@
 
 mod bare;
 mod bazel;
+mod clippy;
 mod deny;
 pub(crate) mod dependents;
 mod features;
@@ -38,7 +39,7 @@ pub(crate) struct Ci {
     #[arg(long = "only", value_name = "STEP")]
     only: Vec<String>,
 
-    /// Run the static checks, clippy, a short simulation and the fast tests; for use between commits
+    /// Run the static checks, clippy and the tests of the library; for use between commits
     #[arg(long, conflicts_with = "only")]
     quick: bool,
 
@@ -109,6 +110,8 @@ mod tests {
     #[test]
     fn a_plain_run_leaves_out_only_the_long_steps() {
         let long = [
+            "doc",
+            "platforms",
             "workspaces",
             "test-full",
             "bazel",
@@ -135,7 +138,7 @@ mod tests {
 
     #[test]
     fn a_full_run_leaves_out_only_the_steps_that_longer_ones_contain() {
-        assert_eq!(left_out(&Ci { full: true, ..Ci::default() }.steps()), ["drill", "sim", "test-rest"]);
+        assert_eq!(left_out(&Ci { full: true, ..Ci::default() }.steps()), ["drill", "test-rest"]);
     }
 
     #[test]
@@ -143,7 +146,7 @@ mod tests {
         let names = |ci: Ci| Vec::from_iter(ci.steps().iter().map(|step| step.name)).join(" ");
         assert_eq!(
             names(Ci { quick: true, ..Ci::default() }),
-            "fmt tidy deps light-deps features providers lock clippy sim test"
+            "fmt tidy deps light-deps features providers lock clippy test"
         );
         assert_eq!(names(Ci { only: vec!["seeds".to_owned()], ..Ci::default() }), "seeds");
     }

@@ -86,7 +86,7 @@ const AFTER_HELP: &str = "\
 Daily work:
   cargo xtask test -- -p blockraft-core   Test one crate
   cargo xtask tidy                        Check the conventions
-  cargo xtask test                        Run the fast suite; --full runs all tests
+  cargo xtask test                        Test the Raft library; --full runs all tests
   cargo xtask ci --quick                  Run the fast checks before a commit
   cargo xtask ci                          Run what CI runs
 

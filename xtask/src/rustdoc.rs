@@ -1,7 +1,6 @@
-//! Runs rustdoc on the crates that clippy has checked.
+//! Checks the documentation of all crates with rustdoc.
 
 use std::fs;
-use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
@@ -18,12 +17,6 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     let mut cargo = workspace.cargo();
     cargo.args(["doc", "--no-deps", "--locked", "--keep-going", "--workspace", "--lib"]);
     cargo.args(documented_programs(&metadata).into_iter().flat_map(|name| ["--bin", name]));
-    // The variables of `cargo clippy -- -D warnings`. With others, cargo would check our crates once more.
-    let sysroot = process::capture(workspace.rustc().args(["--print", "sysroot"]))?;
-    if let Ok(driver) = Path::new(sysroot.trim()).join("bin/clippy-driver").canonicalize() {
-        cargo.env("RUSTC_WORKSPACE_WRAPPER", driver);
-        cargo.env("CLIPPY_ARGS", "-D__CLIPPY_HACKERY__warnings__CLIPPY_HACKERY__");
-    }
     let shared = programs::target(workspace)?;
     let output = shared.join("doc-check");
     fs::create_dir_all(&output)?;

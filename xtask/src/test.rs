@@ -1,9 +1,9 @@
-//! `cargo xtask test`: sets up the machine, and runs the fast suite, the rest of the tests, or both.
+//! `cargo xtask test`: sets up the machine, and runs the library suite, the rest of the tests, or all of them.
 //!
 //! With cargo-nextest, tests of all binaries run side by side, each under the time limit of `.config/nextest.toml`.
 
-pub(crate) mod fast_suite;
 mod functions;
+pub(crate) mod library;
 mod rest;
 mod runner;
 pub(crate) mod timings;
@@ -16,25 +16,21 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use clap::Args;
 
-use crate::test::functions::Seeds;
+use crate::test::library::LibrarySuite;
 use crate::test::runner::Runner;
 use crate::workspace::Workspace;
 use crate::{process, setup};
 
-/// Set up the machine if necessary, then run the fast suite, or all tests with `--full`
+/// Set up the machine if necessary, then test the Raft library, or both products with `--full`
 #[derive(Debug, Args)]
 pub(crate) struct Test {
     /// Run every test at its full size, and the doctests
     #[arg(long)]
     full: bool,
 
-    /// Run only what the fast suite leaves out or shortens, and fail if a test is in neither part
+    /// Run the tests and doctests that the library suite leaves out, and fail if a test is in neither part
     #[arg(long, conflicts_with_all = ["full", "arguments"])]
     rest: bool,
-
-    /// With --rest, give random tests only as many seeds and rounds as the fast suite does
-    #[arg(long, requires = "rest")]
-    few_seeds: bool,
 
     /// The timeout for building and running, in minutes; none by default
     #[arg(long)]
@@ -54,11 +50,13 @@ impl Test {
         setup::ensure(workspace)?;
         let threads = thread::available_parallelism()?.saturating_mul(self.overlap).to_string();
         let mut defaults = vec![("RUST_TEST_THREADS", threads.as_str()), ("NEXTEST_TEST_THREADS", threads.as_str())];
-        let profile = if self.full || self.rest { "full" } else { "default" };
-        if self.full || self.rest {
-            let size = if self.few_seeds { "few-seeds" } else { "1" };
-            defaults.extend([("FULL_SIZE_TESTS", size), ("NEXTEST_PROFILE", profile)]);
-        }
+        let profile = match (self.full, self.rest) {
+            (true, _) => "full",
+            (_, true) => "rest",
+            (false, false) => "default",
+        };
+        defaults.push(("NEXTEST_PROFILE", profile));
+        defaults.extend(self.full.then_some(("FULL_SIZE_TESTS", "1")));
         defaults.retain(|(name, _)| std::env::var_os(name).is_none());
 
         let runner = if self.rest { Runner::find(workspace).with_nextest()? } else { Runner::find(workspace) };
@@ -75,17 +73,13 @@ impl Test {
         }
         result.context("not every test passed")?;
         if self.rest {
-            rest::check(workspace, &runner, self.seeds())?;
+            rest::check(workspace, &runner)?;
         }
         println!("\nThe tests passed, in {} s with their build.", started.elapsed().as_secs());
         if !self.full && !self.rest && self.arguments.is_empty() {
-            println!("{}", fast_suite::left_out());
+            println!("{}", library::left_out());
         }
         Ok(())
-    }
-
-    const fn seeds(&self) -> Seeds {
-        if self.few_seeds { Seeds::Few } else { Seeds::All }
     }
 
     fn commands(&self, workspace: &Workspace, runner: &Runner<'_>) -> Result<Vec<Command>> {
@@ -95,10 +89,10 @@ impl Test {
             return Ok(vec![cargo]);
         }
         if !self.full && !self.rest {
-            return Ok(fast_suite::selections().iter().map(|selection| runner.run(selection)).collect());
+            return Ok(vec![runner.run(&LibrarySuite::find(workspace)?.selection())]);
         }
         let selection =
-            if self.rest { rest::selection(workspace, self.seeds())? } else { vec!["--workspace".to_owned()] };
+            if self.rest { LibrarySuite::find(workspace)?.complement() } else { vec!["--workspace".to_owned()] };
         // Nextest runs no doctests. Its summary comes last, where readers of a long log begin.
         let doctests = runner.has_nextest().then(|| {
             let mut cargo = workspace.cargo();

@@ -4,8 +4,7 @@
 //!
 //! | value | size |
 //! |---|---|
-//! | unset | small, as in `cargo xtask test` |
-//! | `few-seeds` | full, but with the small number of seeds and rounds, as in CI |
+//! | unset | small, as in `cargo xtask test` and in CI |
 //! | `1` | full, as in `cargo xtask test --full` |
 //! | `N` | full, with N times as many seeds, rounds and mutations |
 

@@ -93,11 +93,11 @@ impl Budget<'_> {
     }
 }
 
-/// `blockraft-released` isn't published, and names libp2p only to enable a feature for the whole workspace.
+/// `blockraft-features` isn't published, and names libp2p only to enable a feature for the whole workspace.
 fn further_users_of_libp2p(inverted_tree: &str) -> Vec<&str> {
     let packages = inverted_tree.lines().filter_map(|line| line.split_whitespace().next());
     packages
-        .filter(|package| !["libp2p", "blockraft-swarm", "blockraft-cli", "blockraft-released"].contains(package))
+        .filter(|package| !["libp2p", "blockraft-swarm", "blockraft-cli", "blockraft-features"].contains(package))
         .collect()
 }
 

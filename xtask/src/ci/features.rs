@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 
 use crate::process;
-use crate::test::fast_suite;
+use crate::test::library::LibrarySuite;
 use crate::workspace::Workspace;
 
 /// Cargo compiles a dependency again, and everything above it, if the selected targets give it other features.
@@ -15,8 +15,8 @@ pub(crate) fn check(workspace: &Workspace) -> Result<()> {
     let whole = ["--workspace".to_owned()];
     let of_all_tests = features(workspace, WITH_TESTS, &whole)?;
     for (build, edges, packages, manifest) in [
-        ("`cargo build`", WITHOUT_TESTS, &whole[..], "tests/released"),
-        ("the fast suite", WITH_TESTS, &fast_suite::packages(), "tests/released"),
+        ("`cargo build`", WITHOUT_TESTS, &whole[..], "tests/features"),
+        ("the library suite", WITH_TESTS, &LibrarySuite::find(workspace)?.packages(), "tests/features"),
         ("`cargo xtask`", WITHOUT_TESTS, &["--package=xtask".to_owned()], "xtask"),
     ] {
         let different = Vec::from_iter(features(workspace, edges, packages)?.difference(&of_all_tests).cloned());

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
 
-use crate::ci::{bare, deny, dependents, features, mutations, package, platforms, providers, runs, workspaces};
+use crate::ci::{bare, clippy, deny, dependents, features, mutations, package, platforms, providers, runs, workspaces};
 use crate::skipped::Skipped;
 use crate::workspace::Workspace;
 use crate::{apt, kubo, process, rustdoc};
@@ -80,10 +80,13 @@ pub(crate) const STEPS: &[Step] = &[
     Step::new("lock", "the lock files of the other workspaces fit our crates", workspaces::check_locks),
     Step::new("package", "every published crate can be packed, with its licence texts", package::check),
     Step::new("programs", "the programs of the next steps build", |workspace| runs::build(workspace).map(drop)),
-    Step::new("test-build", "the tests build", build_tests).on(Queue::Compiler).after(Queue::Foreground),
-    Step::new("clippy", "no warning in any target", clippy).on(Queue::Compiler),
-    Step::new("doc", "the documentation builds without a warning", rustdoc::check).on(Queue::Compiler),
-    Step::new("platforms", "the Raft library compiles for Windows and macOS", platforms::check).on(Queue::Idle),
+    Step::new("clippy", "every target builds without a warning from rustc or clippy", clippy::check)
+        .on(Queue::Compiler)
+        .after(Queue::Foreground),
+    Step::new("doc", "the documentation builds without a warning", rustdoc::check).on(Queue::Compiler).only(Tier::Full),
+    Step::new("platforms", "the Raft library compiles for Windows and macOS", platforms::check)
+        .on(Queue::Idle)
+        .only(Tier::Full),
     Step::new("workspaces", "every other workspace in the repository compiles", workspaces::compile)
         .on(Queue::Idle)
         .only(Tier::Full),
@@ -102,21 +105,13 @@ pub(crate) const STEPS: &[Step] = &[
         "unmodified IPFS clients get correct responses, also while the leader is killed",
         runs::clients,
     ),
-    // The simulator's own tests run the seeds below 70.
-    Step::new("sim", "simulated clusters with the seeds 70 to 199 violate no invariant", |workspace| {
-        runs::sim(workspace, "--from 70 --to 200")
-    })
-    .on(Queue::Idle)
-    .only(Tier::Short),
-    Step::new("test", "the README's test command: the fast suite", |workspace| test(workspace, &[]))
+    Step::new("test", "the README's test command: the tests of the library", |workspace| test(workspace, &[]))
         .after(Queue::Compiler),
-    Step::new(
-        "test-rest",
-        "all other tests and the full sizes, with few seeds; no test is in neither part",
-        |workspace| test(workspace, &["--rest", "--few-seeds"]),
-    )
+    Step::new("test-rest", "all other tests, and the doctests; no test is in neither part", |workspace| {
+        test(workspace, &["--rest"])
+    })
     .only(Tier::Short),
-    Step::new("test-full", "all other tests, the full sizes and all seeds", |workspace| test(workspace, &["--rest"]))
+    Step::new("test-full", "all tests at their full size, with all seeds", |workspace| test(workspace, &["--full"]))
         .only(Tier::Full),
     Step::new("tutorial", "the tutorial works with Kubo's own command", tutorial),
     Step::new("ccache", "real ccache finds every result in the example build cache after its leader is killed", ccache),
@@ -189,8 +184,8 @@ pub(crate) const STEPS: &[Step] = &[
 ];
 
 /// The steps that `--quick` runs.
-pub(crate) const QUICK: [&str; 10] =
-    ["fmt", "tidy", "deps", "light-deps", "features", "providers", "lock", "clippy", "sim", "test"];
+pub(crate) const QUICK: [&str; 9] =
+    ["fmt", "tidy", "deps", "light-deps", "features", "providers", "lock", "clippy", "test"];
 
 fn fmt(workspace: &Workspace) -> Result<()> {
     process::run(workspace.cargo().args(["fmt", "--all", "--check"]), minutes(2))
@@ -202,18 +197,6 @@ fn tidy(workspace: &Workspace) -> Result<()> {
 
 fn deps(workspace: &Workspace) -> Result<()> {
     crate::deps::Deps {}.run(workspace)
-}
-
-fn clippy(workspace: &Workspace) -> Result<()> {
-    let mut cargo = workspace.cargo();
-    process::run_quoted(
-        cargo.args(["clippy", "--workspace", "--all-targets", "--locked", "--", "-D", "warnings"]),
-        minutes(60),
-    )
-}
-
-fn build_tests(workspace: &Workspace) -> Result<()> {
-    process::run_quoted(workspace.cargo().args(["test", "--no-run", "--locked", "--workspace"]), minutes(75))
 }
 
 /// Uses the command line, and so tests exactly what users type.
