@@ -66,8 +66,8 @@ pub(crate) enum Queue {
 
 /// All steps, in order.
 pub(crate) const STEPS: &[Step] = &[
-    Step::new("fmt", "the sources look as rustfmt wants them", fmt),
-    Step::new("tidy", "first lines, links, manifests, banned calls", tidy),
+    Step::new("fmt", "the sources look as rustfmt wants them", fmt).on(Queue::Idle),
+    Step::new("tidy", "first lines, links, manifests, banned calls", tidy).on(Queue::Idle),
     Step::new("deps", "dependencies between crates follow the layers", deps),
     Step::new(
         "light-deps",
