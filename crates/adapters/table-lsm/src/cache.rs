@@ -27,13 +27,13 @@ impl<K: Copy + Eq + Hash, V: Clone> Cache<K, V> {
         Some(entry.value.clone())
     }
 
-    /// Ignores a value that would take more than half of the capacity.
+    /// Ignores a value that would take more than half of the capacity, and a key that is present: its value never
+    /// changes.
     pub(crate) fn insert(&mut self, key: K, value: V) {
         let weight = (self.weigh)(&value);
-        if weight > self.capacity / 2 {
+        if weight > self.capacity / 2 || self.entries.contains_key(&key) {
             return;
         }
-        self.remove(key);
         while weight > self.capacity - self.weight && self.evict() {}
         self.weight += weight;
         self.entries.insert(key, CacheEntry { value, is_used: false });

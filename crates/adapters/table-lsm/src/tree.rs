@@ -177,7 +177,9 @@ impl Tree {
         let mut runs = layers.stored.clone();
         layers.sealed.apply_to(&mut runs);
         layers.active.apply_to(&mut runs);
-        self.buffered_bytes.store(layers.active.bytes(), Ordering::Relaxed);
+        // A flush that is repeated will probably fail again, and return its batches.
+        let returning_bytes = if self.is_flush_failing.load(Ordering::Relaxed) { layers.sealed.bytes() } else { 0 };
+        self.buffered_bytes.store(layers.active.bytes() + returning_bytes, Ordering::Relaxed);
         let mut latest = Arc::from(runs);
         core::mem::swap(&mut *self.latest.write(), &mut latest);
         result

@@ -1,6 +1,8 @@
 //! Flushes that lack disk space or file descriptors.
 
 use std::io::ErrorKind;
+use std::sync::Arc;
+use std::thread;
 
 use blockraft_platform::Errno;
 use blockraft_table::{Change, MemoryTable, Table, WriteBatch};
@@ -81,6 +83,24 @@ fn on_a_full_volume_the_write_buffer_stays_limited_and_writes_continue_later() {
     disk.state().volume_bytes = None;
     save(&table, sets(410..420, 100));
     assert_eq!(content(&disk.copy().table().unwrap()).unwrap().len(), 410);
+}
+
+#[test]
+fn the_write_buffer_stays_full_while_a_failed_flush_is_repeated() {
+    let disk = Disk::default();
+    let table = disk.table_with(SMALL).unwrap();
+    disk.state().volume_bytes = Some(0);
+    table.tree.write(sets(0..400, 100)).unwrap();
+    table.tree.flush().unwrap_err();
+    let unsealed = table.tree.latest();
+    thread::scope(|scope| {
+        let stalled_disk = disk.state();
+        let flush = scope.spawn(|| table.tree.flush());
+        wait_until(|| !Arc::ptr_eq(&unsealed, &table.tree.latest()));
+        assert!(table.tree.is_buffer_overfull());
+        drop(stalled_disk);
+        flush.join().unwrap().unwrap_err();
+    });
 }
 
 /// Makes one call fail, after `successes` others.
