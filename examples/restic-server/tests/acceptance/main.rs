@@ -1,5 +1,6 @@
 //! Tests the server with real restic.
-#![cfg(all(test, unix))]
+#![cfg(test)]
+#![cfg(unix)]
 
 mod group;
 
