@@ -113,6 +113,8 @@ mod tests {
             "doc",
             "platforms",
             "workspaces",
+            "variants",
+            "clients",
             "test-full",
             "bazel",
             "large-object",
@@ -138,7 +140,7 @@ mod tests {
 
     #[test]
     fn a_full_run_leaves_out_only_the_steps_that_longer_ones_contain() {
-        assert_eq!(left_out(&Ci { full: true, ..Ci::default() }.steps()), ["drill", "test-rest"]);
+        assert_eq!(left_out(&Ci { full: true, ..Ci::default() }.steps()), ["drill", "kubo", "test-rest"]);
     }
 
     #[test]

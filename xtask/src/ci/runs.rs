@@ -11,10 +11,10 @@ use clap::Parser;
 use crate::ci::last_release;
 use crate::live::programs;
 use crate::live::scratch::Scratch;
-use crate::process;
 use crate::sim::raft::RaftSim;
 use crate::skipped::Skipped;
 use crate::workspace::Workspace;
+use crate::{kubo, process};
 
 /// Builds what is missing, and returns the directory with the programs. Later calls don't wait for cargo's lock, which
 /// a step in the background may hold.
@@ -73,18 +73,31 @@ pub(crate) fn drills(workspace: &Workspace) -> Result<()> {
         .try_for_each(|control| e2e(workspace, &format!("drill --control {control}")))
 }
 
-/// A busy machine needs a minute for the planned changes of members. After the run with files, the imports of killed
-/// nodes take about half a minute to expire. No disk loses its power, so root isn't needed.
+/// Tests the IPFS node, a state machine and a block store. No disk loses its power, so root isn't needed.
 pub(crate) fn cluster(workspace: &Workspace) -> Result<()> {
-    let all = "--seconds 20 --features all --faults kill,pause,cut,one-way";
-    ["--seconds 30", "--seconds 60 --members", "--seconds 20 --files", all, "--seconds 1 --control lost-pin"]
-        .into_iter()
-        .try_for_each(|kind| e2e(workspace, &format!("cluster --seed 1 {kind}")))?;
-    e2e(workspace, "cluster --key-value --seconds 5")?;
-    e2e(workspace, "cluster --raft-program --partitions --seconds 1")?;
-    ["--transport quic --seconds 1", "--transport tcp --store flatfs --seconds 1", "--control skipped-flush"]
-        .into_iter()
-        .try_for_each(|kind| e2e(workspace, &format!("cluster --block-program {kind}")))?;
+    [
+        "--seed 1 --seconds 20 --features all --faults kill,pause,cut,one-way",
+        "--seed 1 --seconds 1 --control lost-pin",
+        "--key-value --seconds 5",
+        "--block-program --transport quic --seconds 1",
+        "--block-program --control skipped-flush",
+    ]
+    .into_iter()
+    .try_for_each(|kind| e2e(workspace, &format!("cluster {kind}")))
+}
+
+/// A busy machine needs a minute for the planned changes of members. After the run with files, the imports of killed
+/// nodes take about half a minute to expire.
+pub(crate) fn cluster_variants(workspace: &Workspace) -> Result<()> {
+    [
+        "--seed 1 --seconds 30",
+        "--seed 1 --seconds 60 --members",
+        "--seed 1 --seconds 20 --files",
+        "--raft-program --partitions --seconds 1",
+        "--block-program --transport tcp --store flatfs --seconds 1",
+    ]
+    .into_iter()
+    .try_for_each(|kind| e2e(workspace, &format!("cluster {kind}")))?;
     let mut over_tcp = command(workspace, "cluster --seed 1 --seconds 10 --faults kill")?;
     run_over_custom_transport(over_tcp.arg("--server-program").arg(build(workspace)?.join("examples/own_transport")))
 }
@@ -129,6 +142,11 @@ pub(crate) fn containers(workspace: &Workspace) -> Result<()> {
     ensure!(has_engine, Skipped("no Docker engine responds".to_owned()));
     process::run_quoted(&mut command(workspace, "containers")?, 2 * LIMIT)?;
     e2e(workspace, "containers --control")
+}
+
+pub(crate) fn compare_with_kubo(workspace: &Workspace) -> Result<()> {
+    ensure!(kubo::install()?.is_some(), Skipped(kubo::LACKING.to_owned()));
+    e2e(workspace, "clients --compare")
 }
 
 pub(crate) fn clients(workspace: &Workspace) -> Result<()> {

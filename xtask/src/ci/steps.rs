@@ -92,19 +92,20 @@ pub(crate) const STEPS: &[Step] = &[
         .only(Tier::Full),
     Step::new("demo", "the library's demo works on the RocksDB log", runs::demo_on_rocksdb),
     Step::new("s3", "the S3 adapter, backups and restores work with a real S3 server", runs::s3),
-    Step::new(
-        "cluster",
-        "real processes keep every guarantee under kills, pauses, partitions and membership changes",
-        runs::cluster,
-    ),
+    Step::new("cluster", "real processes keep every guarantee under kills, pauses and partitions", runs::cluster),
+    Step::new("variants", "the same holds with membership changes, files, Flatfs and TCP", runs::cluster_variants)
+        .only(Tier::Full),
     Step::new("drill", "the manual's procedures restore a backup and change the members", runs::drill)
         .only(Tier::Short),
     Step::new("restarts", "no request fails behind nginx and HAProxy while the nodes restart in turn", runs::restarts),
+    Step::new("kubo", "commands and gateway requests get the same responses as from Kubo", runs::compare_with_kubo)
+        .only(Tier::Short),
     Step::new(
         "clients",
         "unmodified IPFS clients get correct responses, also while the leader is killed",
         runs::clients,
-    ),
+    )
+    .only(Tier::Full),
     Step::new("test", "the README's test command: the tests of the library", |workspace| test(workspace, &[]))
         .after(Queue::Compiler),
     Step::new("test-rest", "all other tests, and the doctests; no test is in neither part", |workspace| {
