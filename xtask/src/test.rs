@@ -9,6 +9,7 @@ mod runner;
 pub(crate) mod timings;
 
 use std::num::NonZeroUsize;
+use std::panic::resume_unwind;
 use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -65,12 +66,15 @@ impl Test {
         }
         let limit = self.minutes.map_or(Duration::MAX, |minutes| Duration::from_secs(minutes.saturating_mul(60)));
         let started = Instant::now();
-        let mut result = Ok(());
-        for (number, mut command) in self.commands(workspace, &runner)?.into_iter().enumerate() {
-            command.envs(defaults.iter().copied());
-            result = result.and(process::run(&mut command, limit.saturating_sub(started.elapsed())));
-            timings::keep(workspace, profile, &format!("{profile}-{number}"))?;
-        }
+        let run = |mut command: Command| process::run(command.envs(defaults.iter().copied()), limit);
+        let tests = self.tests(workspace, &runner)?;
+        // Nextest runs no doctests. Rustdoc compiles them on one core, so they run beside the other tests.
+        let needs_doctests = (self.full || self.rest) && self.arguments.is_empty() && runner.has_nextest();
+        let result = thread::scope(|scope| {
+            let doctests = scope.spawn(|| if needs_doctests { run(doctests(workspace)) } else { Ok(()) });
+            run(tests).and(doctests.join().unwrap_or_else(|panic| resume_unwind(panic)))
+        });
+        timings::keep(workspace, profile)?;
         result.context("not every test passed")?;
         if self.rest {
             rest::check(workspace, &runner)?;
@@ -82,23 +86,23 @@ impl Test {
         Ok(())
     }
 
-    fn commands(&self, workspace: &Workspace, runner: &Runner<'_>) -> Result<Vec<Command>> {
+    fn tests(&self, workspace: &Workspace, runner: &Runner<'_>) -> Result<Command> {
         if !self.arguments.is_empty() {
             let mut cargo = workspace.cargo();
             cargo.args(["test", "--locked"]).args(&self.arguments);
-            return Ok(vec![cargo]);
+            return Ok(cargo);
         }
-        if !self.full && !self.rest {
-            return Ok(vec![runner.run(&LibrarySuite::find(workspace)?.selection())]);
-        }
-        let selection =
-            if self.rest { LibrarySuite::find(workspace)?.complement() } else { vec!["--workspace".to_owned()] };
-        // Nextest runs no doctests. Its summary comes last, where readers of a long log begin.
-        let doctests = runner.has_nextest().then(|| {
-            let mut cargo = workspace.cargo();
-            cargo.args(["test", "--locked", "--no-fail-fast", "--workspace", "--doc", "--", "--quiet"]);
-            cargo
-        });
-        Ok(doctests.into_iter().chain([runner.run(&selection)]).collect())
+        let selection = match (self.full, self.rest) {
+            (true, _) => vec!["--workspace".to_owned()],
+            (_, true) => LibrarySuite::find(workspace)?.complement(),
+            (false, false) => LibrarySuite::find(workspace)?.selection(),
+        };
+        Ok(runner.run(&selection))
     }
+}
+
+fn doctests(workspace: &Workspace) -> Command {
+    let mut cargo = workspace.cargo();
+    cargo.args(["test", "--locked", "--no-fail-fast", "--workspace", "--doc", "--", "--quiet"]);
+    cargo
 }

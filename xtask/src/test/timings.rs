@@ -17,12 +17,12 @@ pub(crate) struct Timing {
 }
 
 /// Saves the report that nextest has just written with `profile`, if any, since its next run would overwrite it.
-pub(crate) fn keep(workspace: &Workspace, profile: &str, run: &str) -> Result<()> {
+pub(crate) fn keep(workspace: &Workspace, profile: &str) -> Result<()> {
     let report = workspace.root().join(STORE).join(profile).join("junit.xml");
     let kept = directory(workspace);
     if report.exists() {
         fs::create_dir_all(&kept)?;
-        fs::rename(&report, kept.join(format!("{run}.xml")))
+        fs::rename(&report, kept.join(format!("{profile}.xml")))
             .with_context(|| format!("can't move {}", report.display()))?;
     }
     Ok(())
