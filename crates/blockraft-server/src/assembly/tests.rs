@@ -69,9 +69,12 @@ async fn gets_nowhere(outsider: &Node, others: [&Node; 2]) {
     assert_eq!(outsider.current_leader(), None);
     let read = others[0].get(*unwanted.multihash(), Consistency::Linearizable).await.expect("two of three confirm");
     assert_eq!(read.value, None);
-    for (peer, node) in outsider.status().peers.iter().map(|peer| (peer, outsider)) {
-        assert_eq!(peer.connected, None, "{node:?} got through");
-    }
+    // The accepting end sends its Hello last. So after each dial by a member, the outsider has an open connection for
+    // one round trip, until the member has read that Hello and refused it.
+    let is_cut_off = || outsider.status().peers.iter().all(|peer| peer.connected.is_none());
+    eventually("the members close their connections to the outsider", WATCHDOG, || is_cut_off().then_some(())).await;
+    let received = outsider.status().driver.core.durable_index;
+    assert!(received < others[0].status().commit_index(), "{outsider:?} received the put");
     let outsider = outsider.status().node();
     for other in others {
         let connected = other.status().peers.iter().any(|peer| peer.node == outsider && peer.connected.is_some());
