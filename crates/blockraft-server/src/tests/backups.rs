@@ -20,6 +20,7 @@ use crate::backup::repository::{BOOTSTRAP_ID_REFERENCE, BackupSource, BackupSour
 use crate::backup::{ClusterBackupSource, RestoreOptions, restore};
 use crate::init::{self, InitOptions};
 use crate::location::lasting_address;
+use crate::tests::settle::WATCHDOG;
 
 /// Changes the cluster behind the first page of the first dump.
 struct Disturbed {
@@ -94,7 +95,9 @@ async fn back_up_and_restore(stops_node: bool) {
     let before = rows(servers[0].node()).await;
     let mut config = ClientConfig::load(&formed.client_dir).unwrap();
     config.members.retain(|member| member.node == servers[0].id());
-    let client = Client::connect(config).await.unwrap();
+    // A pause of the machine must not move the dump to another node.
+    config.options.silence_min = WATCHDOG;
+    let client = Client::connect_within(config, WATCHDOG).await.unwrap();
     assert_eq!(client.status_all().await.len(), 3);
 
     let repository = Repository::new(Arc::new(MemoryObjectStore::new()));
