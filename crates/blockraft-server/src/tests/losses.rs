@@ -11,7 +11,7 @@ use blockraft_client::{Client, ClientConfig};
 use blockraft_objects::MemoryObjectStore;
 use blockraft_objects_s3::{S3Settings, Target};
 use blockraft_types::Position;
-use futures::future::join_all;
+use futures::future::try_join_all;
 
 use super::buckets::{attach, blocks, builder, checkpoint, hurry, put};
 use super::settle::WATCHDOG;
@@ -29,7 +29,11 @@ async fn cluster(dir: &Path, members: usize) -> Vec<Server> {
         addresses.insert(lasting_address());
     }
     let formed = init::run(InitOptions { dir: dir.to_owned(), addresses: addresses.into_iter().collect() }).unwrap();
-    join_all(formed.members.iter().map(|member| async { builder(&member.data_dir).start().await.unwrap() })).await
+    // During an election, a backup can't confirm that a block is lost.
+    let start = |dir: &Path| builder(dir).set("election_min_ms", 3_000).set("election_max_ms", 4_000).start();
+    let servers = try_join_all(formed.members.iter().map(|member| start(&member.data_dir))).await.unwrap();
+    until(|| servers.iter().all(|server| server.node().current_leader().is_some())).await;
+    servers
 }
 
 /// Damages each copy of the block that consists of `byte`.
@@ -51,6 +55,8 @@ fn damage(directory: &Path, byte: u8) {
 async fn back_up(dir: &Path, seconds: u64) -> Result<CreatedBackup, BackupError> {
     let mut config = ClientConfig::load(&dir.join("client")).unwrap();
     config.options.request_time_max = Duration::from_secs(seconds);
+    // A pause of the machine must not make a member look unreachable.
+    config.options.silence_min = WATCHDOG;
     let cluster = config.cluster;
     let mut source = ClusterBackupSource::new(Client::connect_within(config, WATCHDOG).await.unwrap(), cluster);
     Repository::new(Arc::new(MemoryObjectStore::new())).create_with(&mut source, OnMissingBlocks::GoOn).await
