@@ -53,8 +53,11 @@ async fn members_that_stop_together_or_one_by_one_leave_all_writes_in_increments
     let mut servers = cluster.serve_all(&[1, 2, 3], &settings).await;
     servers.iter().for_each(tune);
     put(&servers[0], blocks(21..22)).await;
+    // A member that still saw the stop notices of the first run would record none of its own.
+    assert_has(&servers[2], blocks(21..22)).await;
     stop(servers.pop()).await;
     put(&servers[0], blocks(22..23)).await;
+    assert_has(&servers[1], blocks(22..23)).await;
     assert!(servers[1].node().save_to_bucket(WATCHDOG).await);
     // No point would have this write: the quorum is about to end.
     let late = timeout(Duration::from_millis(500), servers[0].node().put_many_once(blocks(23..24))).await;
