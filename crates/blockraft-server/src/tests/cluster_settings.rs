@@ -231,8 +231,9 @@ async fn a_member_serves_nothing_until_it_can_read_a_denylist() {
     until_status_says(&client, "node 1 can't use the cluster's http_denylist").await;
     server.node().count(Consistency::Linearizable).await.unwrap();
     assert!(server.node().until_settings_hold().now_or_never().is_none());
-    let unready = server.node().check_readiness().await.unwrap_err();
-    assert!(unready.contains("denylists"), "{unready}");
+    // The node is never ready, but a check that times out gives another reason.
+    let unready = async || server.node().check_readiness().await.unwrap_err();
+    settle("the denylists are named", TEST_TIMEOUT, async || unready().await.contains("denylists").then_some(())).await;
     set(&client, DENYLIST, "/ipns/a.test\n/ipns/b.test").await.unwrap();
     assert_eq!([status(&server, "/ipns/a.test").await, status(&server, "/ipfs/bafkqaaa").await], [410, 200]);
 
