@@ -22,6 +22,7 @@ fn removals_and_administrative_changes_are_logged_by_default_and_nothing_else() 
     assert_ne!(node.run(&["token", "add", "own", "--scope", "admin", "--client", "guest"]).code, 0);
     node.done(&["config", "set", "http_sites", "www.localhost=www"]);
     node.done(&["config", "unset", "http_sites"]);
+    node.line_with(1, r#"action="config/unset""#);
     let audited = lines(&node, "audited");
     assert_eq!(audited.iter().filter(|line| line.contains("http_sites")).count(), 2, "{audited:#?}");
     for (action, object, outcome) in [
@@ -52,6 +53,7 @@ fn removals_and_administrative_changes_are_logged_by_default_and_nothing_else() 
 fn a_flag_turns_the_request_log_on() {
     let node = SingleNode::start_with(&["--log-requests"]);
     let put = format!("action=\"block/put\" objects=[{:?}] outcome=\"done\" ms=", node.put(b"a block"));
+    node.line_with(1, &put);
     let requested = lines(&node, "requested");
     assert!(requested.iter().any(|line| line.contains(&put)), "{requested:#?}");
 }

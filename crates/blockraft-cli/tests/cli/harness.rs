@@ -96,7 +96,7 @@ impl SingleNode {
     }
 
     pub(crate) fn http(&self) -> HttpClient {
-        HttpClient::from_traces(&self.traces()).expect("the node tells its address")
+        self.fixture.http(1)
     }
 
     /// Tells the node to stop, and waits until it has ended.
@@ -139,6 +139,9 @@ impl Fixture {
     }
 
     /// The standard error of a process since its last start.
+    ///
+    /// A node writes its log on a separate thread, so the log of a running node may lack the newest lines. Wait for a
+    /// line with [`line_with`](Self::line_with).
     pub(crate) fn traces(&self, number: u64) -> String {
         fs::read_to_string(&self.processes[&number].1).unwrap()
     }

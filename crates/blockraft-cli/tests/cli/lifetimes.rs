@@ -243,11 +243,7 @@ fn an_owner_deploys_complete_content_to_a_granted_reference() {
     let facts = Vec::from_iter(listed.iter().map(|pin| [&pin["cid"], &pin["owner"], &pin["expires"]]));
     assert_eq!(facts, [[&json!(two), &json!("web"), &Value::Null]]);
     assert_eq!(node.done(&["owner", "ls"])[0]["pinned_bytes"], 6);
-    let log = node.traces();
-    assert!(
-        log.contains(&format!("action=\"PUT /references/www\" objects=[\"www\", {two:?}] outcome=\"done\"")),
-        "{log}"
-    );
+    node.line_with(1, &format!("action=\"PUT /references/www\" objects=[\"www\", {two:?}] outcome=\"done\""));
 }
 
 #[test]
