@@ -164,7 +164,7 @@ fn a_deleted_root_returns_with_its_pins() {
     let pins = trio.done(&["pin", "ls", &root]);
     trio.done(&["pin", "rm", &root]);
     trio.done(&["gc", "--remove"]);
-    assert_eq!(trio.run(&["has", &root]).code, 3);
+    assert_eq!(trio.run(&["has", &root, "--consistency", "linearizable"]).code, 3);
     trio.done(&["backup", "create", "safe"]);
 
     let listed = trio.done(&["backup", "ls", "safe", "--id", &format!("{id}\r")]);
