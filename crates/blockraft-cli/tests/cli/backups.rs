@@ -6,8 +6,9 @@ use std::thread;
 
 use lzma_rust2::XzReader;
 use serde_json::{Value, json};
+use xtask::live::wait;
 
-use crate::harness::{SingleNode, run_in};
+use crate::harness::{SingleNode, TEST_TIMEOUT, run_in};
 use crate::trio::{Trio, free_addresses};
 
 /// Stores one of everything, and returns the root of the directory.
@@ -122,8 +123,8 @@ fn backups_under_writes_gc_and_a_killed_leader_have_the_state_of_their_position(
         for number in 0..3 {
             let seen = rounds.load(Ordering::SeqCst);
             trio.wait_until("a round", |_| seen < rounds.load(Ordering::SeqCst) || writer.is_finished());
-            let leader = done(&["members", "list"]).into_iter().find(|member| member["leads"] == true).unwrap();
-            let leader = leader["node"].as_u64().unwrap();
+            let leading = || done(&["members", "list"]).into_iter().find(|member| member["leads"] == true);
+            let leader = wait::until(TEST_TIMEOUT, leading).unwrap()["node"].as_u64().unwrap();
             let gc_guard = (number == 1).then(|| collecting.lock());
             let backup = scope.spawn(move || done(&["backup", "create", "safe", "--node", &leader.to_string()]));
             if gc_guard.is_some() {

@@ -3,15 +3,12 @@
 use std::fs;
 use std::process::Command;
 
-use serde_json::json;
-
 use crate::trio::{Trio, free_addresses};
 
 #[test]
 fn a_leader_outlives_an_old_copy_of_its_data_directory_from_the_same_term() {
     let mut trio = Trio::start();
-    let members = trio.done(&["members", "list"]);
-    let leader = members.iter().find(|member| member["leads"] == json!(true)).unwrap()["node"].as_u64().unwrap();
+    let leader = trio.leader();
     // A stop would end the term, so the idle leader is copied while it runs. `cp` fails if a file is renamed meanwhile.
     let data = format!("blockraft-data/node-{leader}");
     let copy = format!("copy-of-node-{leader}");
