@@ -14,7 +14,10 @@ use crate::http_client::HTTP_API;
 use crate::trio::free_addresses;
 
 pub(super) fn kill_follower(cluster: &mut Cluster) {
-    cluster.done("members transfer 1");
+    // A leader hands over when it stops, and returns as a follower.
+    cluster.stop(3);
+    cluster.start(3);
+    cluster.done("status --check --wait 60");
     cluster.kill(3);
 }
 
