@@ -7,6 +7,7 @@ use std::{fs, thread};
 
 use blockraft_server::data_dir::{DataDir, NodeFile};
 use blockraft_server::recover::data_dir_in;
+use blockraft_test_inputs::sized;
 use serde_json::{Value, json};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::flag::register_conditional_default;
@@ -50,7 +51,9 @@ fn is_formatted(deployment: &Deployment, number: u64) -> bool {
 
 #[test]
 fn any_order_of_starts_gives_one_cluster() {
-    for order in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
+    // The first three orders have each member in each position.
+    let orders = [[0, 2, 1], [1, 0, 2], [2, 1, 0], [0, 1, 2], [1, 2, 0], [2, 0, 1]];
+    for order in orders.into_iter().take(sized(3, 6)) {
         let (deployment, cid) = formed(Deployment::compose(), order);
         is_one_cluster(&deployment, [1, 2, 3], &cid);
     }
