@@ -53,10 +53,10 @@ async fn a_node_with_a_lost_key_is_cut_off_until_it_has_a_new_one() {
     let lost = cluster.credentials(peer(2, 1));
     let one = cluster.start(peer(1, 1));
     let two = start(QuicConfig { credentials: lost.clone(), ..cluster.config(peer(2, 1)) });
-    for (dialling, dialled, id) in [(&one, &two, 2), (&two, &one, 1)] {
-        dialling.dial(dialled, id);
-    }
+    one.dial(&two, 2);
     one.expect(Incoming::Connected(peer(2, 1))).await;
+    // Node 2 dials only once it is cut off. Of two dials at once, the slower could replace the first connection.
+    two.dial(&one, 1);
     one.transport.refuse_keys(BTreeSet::from([key(&lost)]));
     one.expect(Incoming::Disconnected(peer(2, 1).node)).await;
     one.refuses(ConnectionCloseReason::LostKey).await;
