@@ -59,9 +59,12 @@ fn the_list_says_what_each_member_lacks_as_the_leader_knows_it() {
         members.len() == 3 && members.iter().all(|member| member["payload_lag_bytes"] == json!(0))
     };
     trio.wait_until("telling what members lack", nobody_lacks_anything);
-    assert!(trio.run(&["members", "list"]).text().contains("lacks 0 B"));
-    let far: Vec<Value> = trio.done(&["status"]).iter().map(|node| node["far"].clone()).collect();
-    assert!(far.contains(&json!([])) && far.contains(&json!(null)), "the leader alone knows: {far:?}");
+    // During an election, no member knows the lags.
+    trio.wait_until("printing the lag", |trio| trio.run(&["members", "list"]).text().contains("lacks 0 B"));
+    trio.wait_until("a status in which the leader alone knows who is far behind", |trio| {
+        let far: Vec<Value> = trio.done(&["status"]).iter().map(|node| node["far"].clone()).collect();
+        far.contains(&json!([])) && far.contains(&json!(null))
+    });
 }
 
 #[test]
@@ -118,8 +121,7 @@ fn the_leader_is_removed_and_ends_and_does_not_start_again() {
     trio.done(&["join", "--token", &token, "--data", "blockraft-data/node-4"]);
     trio.serve(node);
     trio.done(&["members", "promote", "4", "--timeout", "60"]);
-    let leads = |member: &Value| member["leads"] == json!(true);
-    let leader = trio.done(&["members", "list"]).into_iter().find(leads).unwrap()["node"].as_u64().unwrap();
+    let leader = trio.leader();
 
     trio.done(&["members", "remove", &leader.to_string(), "--timeout", "60"]);
     for again in [false, true] {
@@ -181,8 +183,7 @@ fn a_restored_node_that_started_alone_ends_when_one_who_remembers_comes_later_an
     trio.back_up(node);
     let [_, _, cid] = [b"one", b"two", b"six"].map(|bytes| trio.put(bytes));
     trio.done(&["stat", &cid, "--node", &node.to_string(), "--consistency", "linearizable"]);
-    let members = trio.done(&["members", "list"]);
-    let leader = members.iter().find(|member| member["leads"] == json!(true)).unwrap()["node"].as_u64().unwrap();
+    let leader = trio.leader();
     let last = row(&trio.done(&["status"]), node)["log_last"].as_u64().unwrap();
     trio.wait_until("keeping what was seen", |trio| last <= trio.kept_of(leader, node).index.0);
     (1..=3).filter(|other| *other != node).for_each(|other| trio.kill(other));
