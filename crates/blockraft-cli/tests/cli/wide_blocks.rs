@@ -4,6 +4,7 @@ use std::fs;
 
 use blockraft_blocks::{Block, Cid, Codec, HashCode};
 use blockraft_files::dag::car::CarEncoder;
+use blockraft_test_inputs::sized;
 use serde_json::json;
 
 use crate::cars::list_of;
@@ -13,7 +14,7 @@ use crate::trio::{Trio, free_addresses};
 
 /// The root, and a CAR file in the order of an export.
 fn wide_dag() -> (String, Vec<u8>) {
-    let leaves: Vec<Block> = (0..LEAVES).map(|number| Block::hash(HashCode::Sha2_256, number.to_string())).collect();
+    let leaves: Vec<Block> = (0..LEAVES).map(leaf_block).collect();
     let cids: Vec<Cid> = leaves.iter().map(|leaf| leaf.cid(Codec::RAW)).collect();
     let top = list_of(&cids);
     let root = top.cid(Codec::DAG_JSON);
@@ -23,6 +24,20 @@ fn wide_dag() -> (String, Vec<u8>) {
         car.extend(encoder.section(cid, block.bytes().clone()).concat());
     }
     (root.to_string(), car)
+}
+
+fn leaf_block(number: usize) -> Block {
+    Block::hash(HashCode::Sha2_256, number.to_string())
+}
+
+/// A CAR file without roots, with the first `count` leaves.
+fn car_of_leaves(count: usize) -> Vec<u8> {
+    let (mut encoder, header) = CarEncoder::begin(&[]);
+    let mut car = header.to_vec();
+    for leaf in (0..count).map(leaf_block) {
+        car.extend(encoder.section(&leaf.cid(Codec::RAW), leaf.bytes().clone()).concat());
+    }
+    car
 }
 
 #[test]
@@ -46,6 +61,9 @@ fn a_wide_block_is_taken_over() {
     let (root, car) = wide_dag();
     let imported = source.run_with(&["import"], &car);
     assert_eq!(imported.code, 0, "{}", imported.stderr);
+    // Each missing leaf costs an HTTP request.
+    let prepared = target.run_with(&["import", "--no-pin"], &car_of_leaves(sized(LEAVES - 200, 1)));
+    assert_eq!(prepared.code, 0, "{}", prepared.stderr);
     target.done(&["import", "--from", &address]);
     target.done(&["gc", "--remove"]);
     assert!(target.run(&["export", &root]).stdout == car);
