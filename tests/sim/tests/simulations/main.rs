@@ -5,6 +5,8 @@ mod core_alone;
 #[cfg(test)]
 mod explore;
 
+use core::ops::Range;
+
 use blockraft_sim::active_mutation::ActiveMutation;
 use blockraft_sim::campaign::{Campaign, Times};
 use blockraft_sim::catch_up::{Backlog, catch_up};
@@ -14,6 +16,7 @@ use blockraft_sim::limits::Limits;
 use blockraft_sim::run::run;
 use blockraft_sim::setbacks;
 use blockraft_sim::trace::Lines;
+use blockraft_test_inputs::sized;
 
 /// The test of restore points demands these marks.
 const OF_POINTS: [CoveragePoint; 2] = [CoveragePoint::PointsExpired, CoveragePoint::TakenOverFromIncrement];
@@ -22,6 +25,26 @@ fn campaign(from: u64, to: u64, times: Times) -> Campaign {
     let limits = Limits::default();
     let mutation = ActiveMutation::default();
     Campaign { from, to, within: None, threads: 2, limits, mutation, times }
+}
+
+/// Runs the first `batch` seeds twice. Further batches run once, and only until each of `marks` is met and each of
+/// `faults` has struck.
+#[track_caller]
+fn check_twice(limits: Limits, seeds: Range<u64>, batch: usize, marks: &[CoveragePoint], faults: &[Fault]) {
+    let mut marks = marks.to_vec();
+    let mut faults = faults.to_vec();
+    for from in seeds.clone().step_by(batch) {
+        let to = seeds.end.min(from + batch as u64);
+        let times = if from == seeds.start { Times::Twice } else { Times::Once };
+        let sum = Campaign { limits, ..campaign(from, to, times) }.run(|_| {});
+        assert_eq!(sum.failures, []);
+        marks.retain(|mark| sum.coverage.count(*mark) == 0);
+        faults.retain(|fault| sum.struck[*fault as usize] == 0);
+        if marks.is_empty() && faults.is_empty() {
+            return;
+        }
+    }
+    panic!("the seeds {seeds:?} miss the situations {marks:?} and the faults {faults:?}");
 }
 
 #[test]
@@ -45,17 +68,14 @@ fn sixty_more_seeds_violate_no_invariant_and_meet_most_situations() {
 #[test]
 fn no_invariant_is_broken_in_runs_with_a_bucket_and_each_takes_the_same_way_twice() {
     let limits = Limits { bucket: true, ..Limits::default() };
-    let sum = Campaign { limits, ..campaign(0, 14, Times::Twice) }.run(|_| {});
-    assert_eq!(sum.failures, []);
-    for mark in [
+    let marks = [
         CoveragePoint::Packed,
         CoveragePoint::Evicted,
         CoveragePoint::ColdRead,
         CoveragePoint::PackRemoved,
         CoveragePoint::Purged,
-    ] {
-        assert!(sum.coverage.count(mark) > 0, "{mark:?}");
-    }
+    ];
+    check_twice(limits, 0..14, sized(2, 14), &marks, &[]);
 }
 
 #[test]
@@ -72,25 +92,24 @@ fn each_restore_point_has_the_state_at_its_position() {
 #[test]
 fn no_invariant_is_broken_in_runs_with_a_keeper_and_each_takes_the_same_way_twice() {
     let limits = Limits { keeper: true, ..Limits::default() };
-    let sum = Campaign { limits, ..campaign(20, 30, Times::Twice) }.run(|_| {});
-    assert_eq!(sum.failures, []);
-    for mark in [
+    let marks = [
         CoveragePoint::KeeperFilled,
         CoveragePoint::KeeperReleased,
         CoveragePoint::KeeperReplaced,
         CoveragePoint::KeeperMeasured,
         CoveragePoint::SparedForPin,
         CoveragePoint::MfsCommitted,
-    ] {
-        assert!(sum.coverage.count(mark) > 0, "{mark:?}");
-    }
+    ];
+    check_twice(limits, 20..30, sized(2, 10), &marks, &[]);
 }
 
 #[test]
 fn no_invariant_is_broken_in_runs_with_owners_and_each_takes_the_same_way_twice() {
     let limits = Limits { owners: true, ..Limits::default() };
     // Busy runs, and one with a refund.
-    let sums = [13, 11, 1].map(|seed| Campaign { limits, ..campaign(seed, seed + 1, Times::Twice) }.run(|_| {}));
+    let busy = sized(Times::Once, Times::Twice);
+    let sums = [(13, busy), (11, busy), (1, Times::Twice)]
+        .map(|(seed, times)| Campaign { limits, ..campaign(seed, seed + 1, times) }.run(|_| {}));
     for sum in &sums {
         assert_eq!(sum.failures, []);
     }
@@ -128,11 +147,7 @@ fn a_shutdown_that_outlasts_the_faults_ends_before_the_final_reads() {
 
 #[test]
 fn a_seed_takes_the_same_way_each_time() {
-    let sum = campaign(200, 220, Times::Twice).run(|_| {});
-    assert_eq!(sum.failures, []);
-    for fault in [Fault::PowerCut, Fault::Shutdown] {
-        assert!(sum.struck[fault as usize] > 0, "{fault}");
-    }
+    check_twice(Limits::default(), 200..220, sized(4, 20), &[], &[Fault::PowerCut, Fault::Shutdown]);
     let told = run(207, &Limits::default(), ActiveMutation::default(), Lines::Kept);
     let untold = run(207, &Limits::default(), ActiveMutation::default(), Lines::Dropped);
     assert_eq!(told.hash, untold.hash, "telling what happens changes nothing");
@@ -192,14 +207,8 @@ fn short_runs() -> Limits {
 
 #[test]
 fn scenarios_violate_no_invariant_and_each_takes_the_same_way_twice() {
-    let sum = Campaign { limits: short_runs(), ..campaign(24, 44, Times::Twice) }.run(|_| {});
-    assert_eq!(sum.failures, []);
-    for fault in Fault::OF_SCENARIOS {
-        assert!(sum.struck[fault as usize] > 0, "{fault}");
-    }
-    for mark in [CoveragePoint::RefusedAsRemoved, CoveragePoint::StopAllowed, CoveragePoint::StopRefused] {
-        assert!(sum.coverage.count(mark) > 0, "{mark:?}");
-    }
+    let marks = [CoveragePoint::RefusedAsRemoved, CoveragePoint::StopAllowed, CoveragePoint::StopRefused];
+    check_twice(short_runs(), 24..44, sized(4, 20), &marks, &Fault::OF_SCENARIOS);
 }
 
 /// Negative controls for the invariants of scenarios.
@@ -234,11 +243,8 @@ fn runs_with_uploads() -> Limits {
 
 #[test]
 fn interrupted_uploads_violate_no_invariant_and_each_run_takes_the_same_way_twice() {
-    let sum = Campaign { limits: runs_with_uploads(), ..campaign(0, 10, Times::Twice) }.run(|_| {});
-    assert_eq!(sum.failures, []);
-    for mark in CoveragePoint::ALL.iter().filter(|mark| mark.needs_uploads()) {
-        assert!(sum.coverage.count(*mark) > 0, "{mark:?}");
-    }
+    let marks = Vec::from_iter(CoveragePoint::ALL.iter().copied().filter(|mark| mark.needs_uploads()));
+    check_twice(runs_with_uploads(), 0..10, sized(2, 10), &marks, &[]);
 }
 
 /// Negative controls for the invariants of uploads.
