@@ -81,7 +81,7 @@ fn no_invariant_is_broken_in_runs_with_a_bucket_and_each_takes_the_same_way_twic
 #[test]
 fn each_restore_point_has_the_state_at_its_position() {
     let limits = Limits { bucket: true, keeper: true, ..Limits::default() };
-    assert_eq!(Campaign { limits, ..campaign(35, 51, Times::Once) }.run(|_| {}).failures, []);
+    assert_eq!(Campaign { limits, ..campaign(35, sized(39, 51), Times::Once) }.run(|_| {}).failures, []);
     let sum = Campaign { limits: Limits { plain: true, ..limits }, ..campaign(26, 27, Times::Once) }.run(|_| {});
     assert_eq!(sum.failures, []);
     for mark in OF_POINTS {
