@@ -6,6 +6,7 @@ use blockraft_catalog::{
     Request, RequestCommand, SessionLimits,
 };
 use blockraft_node_core::member::write_machine::CompletedWrite;
+use blockraft_test_inputs::sized;
 use blockraft_types::{BodyDigest, ChainDigest, Entry, EntryKind, EntryMetadata, GroupId, LogIndex, Position, Term};
 
 use crate::client_operation::ClientOperation;
@@ -102,17 +103,21 @@ fn requests(
 
 #[test]
 fn a_catalog_and_the_model_agree_on_requests_for_the_same_pins() {
-    let met: Vec<CoveragePoint> =
-        (0..24).flat_map(|seed| requests(seed, |wanted| wanted).expect("no law is broken")).collect();
-    for mark in [
+    let mut unmet = vec![
         CoveragePoint::FailedRequestReleased,
         CoveragePoint::FailedBesideAcknowledged,
         CoveragePoint::AcknowledgedPinRemoved,
         CoveragePoint::OtherCidVersionStayed,
         CoveragePoint::RepeatedAfterRelease,
-    ] {
-        assert!(met.contains(&mark), "never met: {}", mark.name());
+    ];
+    for seed in 0..24 {
+        if seed >= sized(4, 24) && unmet.is_empty() {
+            break;
+        }
+        let met = requests(seed, |wanted| wanted).expect("no law is broken");
+        unmet.retain(|mark| !met.contains(mark));
     }
+    assert!(unmet.is_empty(), "never met: {unmet:?}");
 }
 
 #[test]
@@ -147,7 +152,7 @@ fn a_catalog_and_the_model_agree_after_every_step_of_a_pin() {
 #[test]
 fn a_catalog_and_the_model_agree_on_shared_holds_and_conversions() {
     let blocks: Vec<Block> = (0..12_u8).map(|byte| Block::hash(HashCode::Sha2_256, vec![byte; 7])).collect();
-    for seed in 0..48 {
+    for seed in 0..sized(10, 48) {
         let mut pair = Pair::new(seed);
         let mut rng = SeededRng::new(seed, 0);
         let mut pinner = Pinner::new(SeededRng::new(seed, 1));
