@@ -15,6 +15,7 @@ use crate::simulation::database_tests::queue_simulation;
 use crate::simulation::failure::{Failure, Invariant, InvariantViolation};
 use crate::simulation::ledger::CommandLedger;
 use crate::simulation::model::difference;
+use crate::simulation::priorities::LeaderPriorities;
 
 /// A cache that evicts its lowest key. Its snapshot has the order of the hash map.
 #[derive(Debug, Default, PartialEq)]
@@ -298,7 +299,8 @@ fn a_command_that_is_repeated_without_a_request_id_takes_effect_twice() {
 fn members_that_ignore_their_priorities_are_flagged() {
     let mut simulation = simulation(None);
     Arc::get_mut(&mut simulation.model).unwrap().omits_priorities = true;
-    let failure = simulation.check().unwrap_err();
+    let has_priorities = |seed: &u64| (0..16).any(|id| LeaderPriorities::new(*seed).of(NodeId(id)) != 0);
+    let failure = simulation.seeds((0..100).filter(has_priorities)).check().unwrap_err();
     assert!(
         failure.violation.invariant == Invariant::Prefers && failure.violation.finding.contains("have priority"),
         "{failure}"
