@@ -1,9 +1,10 @@
+use core::ops::Range;
 use std::collections::HashMap;
 use std::io;
 use std::sync::Arc;
 
 use blockraft_raft::{App, Database, LogIndex, MemoryStorage, Network, NodeId, RaftNode, Snapshot, SnapshotReader};
-use blockraft_test_inputs::{replay_hint, rounds, seeds};
+use blockraft_test_inputs::{replay_hint, rounds, seeds, sized};
 use blockraft_transport::{Binding, Transport, TransportOpener};
 use rand::RngExt;
 use rand::rngs::StdRng;
@@ -147,20 +148,34 @@ fn flagged(flaw: Flaw, invariant: Invariant, words: &str) -> [Failure; 2] {
     failures
 }
 
-/// Each half of the seeds has a thread.
+/// Each half of the seeds has a thread. The small size ends as soon as every possible situation is met.
 #[test]
 fn a_correct_application_violates_no_invariant_and_meets_every_situation() {
-    let seeds: u64 = rounds(40, 1_000);
-    let unmet = |check: fn(core::ops::Range<u64>) -> String| {
-        let halves = [0..seeds / 2, seeds / 2..seeds].map(|half| std::thread::spawn(move || check(half)));
-        let [first, second] = halves.map(|half| half.join().unwrap());
-        println!("{first}\n{second}");
-        let same = first.split(", ").zip(second.split(", ")).filter(|(one, other)| one == other);
-        same.filter_map(|(count, _)| count.strip_suffix(": 0")).collect::<Vec<_>>().join(" ")
+    let half: u64 = rounds(20, 500);
+    let batch = sized(1, half);
+    let assert_unmet = |expected: &str, check: fn(Range<u64>) -> String| {
+        let mut reports = Vec::<String>::new();
+        for first in (0..half / batch).map(|number| number * batch) {
+            let halves = [first, half + first].map(|from| std::thread::spawn(move || check(from..from + batch)));
+            reports.extend(halves.map(|thread| thread.join().unwrap()));
+            if unmet(&reports) == expected {
+                break;
+            }
+        }
+        println!("{}", reports.join("\n"));
+        assert_eq!(unmet(&reports), expected);
     };
-    assert_eq!(unmet(|half| format!("{:?}", queue_simulation(None).seeds(half).check().unwrap())), "");
-    let without_database = unmet(|half| format!("{:?}", simulation(None).seeds(half).check().unwrap()));
-    assert_eq!(without_database, "shared_transactions reopened_databases interrupted_transactions");
+    assert_unmet("", |seeds| format!("{:?}", queue_simulation(None).seeds(seeds).check().unwrap()));
+    assert_unmet("shared_transactions reopened_databases interrupted_transactions", |seeds| {
+        format!("{:?}", simulation(None).seeds(seeds).check().unwrap())
+    });
+}
+
+/// The names of the counts that are zero in each of the printed reports.
+fn unmet(reports: &[String]) -> String {
+    let is_in_all = |count: &&str| reports.iter().all(|report| report.split(", ").any(|other| other == *count));
+    let same = reports[0].split(", ").filter(is_in_all);
+    same.filter_map(|count| count.strip_suffix(": 0")).collect::<Vec<_>>().join(" ")
 }
 
 /// `cargo xtask sim --raft` chooses the seeds, which may be too few to meet every situation.
@@ -175,7 +190,8 @@ fn chosen_seeds_violate_no_invariant() {
 
 #[test]
 fn the_same_seeds_give_the_same_trace() {
-    let [first, again, other] = [0..3, 0..3, 3..4].map(|seeds| simulation(None).seeds(seeds).check().unwrap());
+    let count = sized(1, 3);
+    let [first, again, other] = [0..count, 0..count, 3..4].map(|seeds| simulation(None).seeds(seeds).check().unwrap());
     assert_eq!(first, again);
     assert_ne!(first.trace, other.trace);
 }
