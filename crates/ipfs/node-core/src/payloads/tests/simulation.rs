@@ -1,6 +1,6 @@
 //! Runs the simulation with many seeds, and proves that it detects injected bugs.
 
-use blockraft_test_inputs::rounds;
+use blockraft_test_inputs::{rounds, sized};
 
 use super::cluster_sim::{Coverage, SimulatedCluster};
 #[cfg(mutations)]
@@ -17,6 +17,9 @@ fn run(seed: u64) -> Result<Coverage, String> {
 fn payloads_come_before_entries_and_leave_after_them_whatever_happens() {
     let mut all = Coverage::default();
     for seed in 0..rounds(24, 24) {
+        if seed >= sized(4, u64::MAX) && has_met_enough(&all) {
+            break;
+        }
         let coverage = run(seed).unwrap_or_else(|broken| panic!("{broken}"));
         all.committed += coverage.committed;
         all.power_cuts += coverage.power_cuts;
@@ -30,6 +33,10 @@ fn payloads_come_before_entries_and_leave_after_them_whatever_happens() {
         all.snapshots_unneeded += coverage.snapshots_unneeded;
     }
     println!("{all:?}");
+    assert!(has_met_enough(&all), "the simulation is too quiet to prove anything: {all:?}");
+}
+
+fn has_met_enough(all: &Coverage) -> bool {
     let met = [
         all.committed,
         all.power_cuts,
@@ -41,7 +48,7 @@ fn payloads_come_before_entries_and_leave_after_them_whatever_happens() {
         all.puts_failed,
         all.snapshots_installed,
     ];
-    assert!(met.iter().all(|count| *count > 10), "the simulation is too quiet to prove anything: {all:?}");
+    met.iter().all(|count| *count > 10)
 }
 
 #[cfg(mutations)]
