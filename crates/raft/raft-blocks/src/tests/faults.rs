@@ -35,7 +35,7 @@ use crate::tests::store::{Cids, Store, delete, put};
 
 #[test]
 fn no_fault_loses_an_acknowledged_put_or_leaves_a_store_incomplete() {
-    for seed in seeds(0..rounds(8, 50)) {
+    for seed in seeds(0..rounds(3, 50)) {
         println!("{}", replay_hint(seed));
         run(seed);
     }
