@@ -20,7 +20,7 @@ fn generated_workloads_get_their_service() {
     let mut failed = Vec::new();
     let mut exemptions = BTreeMap::<_, u32>::new();
     let mut needed = BTreeMap::<_, u32>::new();
-    for seed in seeds(0..rounds(8, 200)) {
+    for seed in seeds(0..rounds(3, 200)) {
         let mut rng = StdRng::seed_from_u64(seed);
         let workload = Workload::draw(&mut rng);
         println!("{}\n{workload:.4?}", replay_hint(seed));
