@@ -16,28 +16,31 @@ const KIB: u64 = 1 << 10;
 fn files_around_a_chunk_and_around_a_full_node() {
     let old = UnixFsProfile::UNIXFS_V0_2015;
     let new = UnixFsProfile::UNIXFS_V1_2025;
+    let stream = |seed: &str, size: u64| {
+        let mut bytes = vec![0_u8; size as usize];
+        random(seed).fill_bytes(&mut bytes);
+        bytes
+    };
+    let chunk_v0 = stream("chunk-v0-seed", 256 * KIB + 1);
+    let node_v0 = stream("v0-seed", 175 * 256 * KIB);
+    let chunk_v1 = stream("chunk-v1-seed", 1024 * KIB + 1);
     let cases = [
-        (old, "chunk-v0-seed", 256 * KIB, "QmWmRj3dFDZdb6ABvbmKhEL6TmPbAfBZ1t5BxsEyJrcZhE"),
-        (old, "chunk-v0-seed", 256 * KIB + 1, "QmYyLxtzZyW22zpoVAtKANLRHpDjZtNeDjQdJrcQNWoRkJ"),
-        (old, "v0-seed", 174 * 256 * KIB, "QmUbBALi174SnogsUzLpYbD4xPiBSFANF4iztWCsHbMKh2"),
-        (old, "v0-seed", 174 * 256 * KIB + 1, "QmV81WL765sC8DXsRhE5fJv2rwhS4icHRaf3J9Zk5FdRnW"),
-        (old, "v0-seed", 175 * 256 * KIB, "QmepeWtdmS1hHXx1oZXsPUv6bMrfRRKfZcoPPU4eEfjnbf"),
-        (new, "chunk-v1-seed", 1024 * KIB, "bafkreiacndfy443ter6qr2tmbbdhadvxxheowwf75s6zehscklu6ezxmta"),
-        (new, "chunk-v1-seed", 1024 * KIB + 1, "bafybeigmix7t42i6jacydtquhet7srwvgpizfg7gjbq7627d35mjomtu64"),
+        (old, &chunk_v0, 256 * KIB, "QmWmRj3dFDZdb6ABvbmKhEL6TmPbAfBZ1t5BxsEyJrcZhE"),
+        (old, &chunk_v0, 256 * KIB + 1, "QmYyLxtzZyW22zpoVAtKANLRHpDjZtNeDjQdJrcQNWoRkJ"),
+        (old, &node_v0, 174 * 256 * KIB, "QmUbBALi174SnogsUzLpYbD4xPiBSFANF4iztWCsHbMKh2"),
+        (old, &node_v0, 174 * 256 * KIB + 1, "QmV81WL765sC8DXsRhE5fJv2rwhS4icHRaf3J9Zk5FdRnW"),
+        (old, &node_v0, 175 * 256 * KIB, "QmepeWtdmS1hHXx1oZXsPUv6bMrfRRKfZcoPPU4eEfjnbf"),
+        (new, &chunk_v1, 1024 * KIB, "bafkreiacndfy443ter6qr2tmbbdhadvxxheowwf75s6zehscklu6ezxmta"),
+        (new, &chunk_v1, 1024 * KIB + 1, "bafybeigmix7t42i6jacydtquhet7srwvgpizfg7gjbq7627d35mjomtu64"),
     ];
-    for (profile, seed, size, cid) in cases {
-        let mut random = random(seed);
+    for (profile, bytes, size, cid) in cases {
         let mut builder = FileBuilder::new(profile).with_batches_of(8);
-        let mut left = size;
-        while left > 0 {
-            let mut piece = vec![0; left.min(1024 * KIB) as usize];
-            random.fill_bytes(&mut piece);
-            left -= piece.len() as u64;
-            builder.push(piece);
+        for piece in bytes[..size as usize].chunks(1 << 20) {
+            builder.push(piece.to_vec());
         }
         let file = builder.finish();
         assert_eq!(file.file_size, size);
-        assert_eq!(file.cid.to_string(), cid, "{size} bytes of {seed}");
+        assert_eq!(file.cid.to_string(), cid, "{size} bytes");
     }
 }
 
