@@ -1,6 +1,6 @@
 //! The application of the tests: a list of numbers, in memory or in a database.
 
-use std::io;
+use std::io::{self, BufReader};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -80,10 +80,10 @@ impl App for List {
             });
         }
         let mut host = self.host.lock();
-        let padding = core::iter::repeat_n(PADDING, host.snapshot_padding / 14);
         match host.call("snapshot") {
             Ok(()) if host.has_broken_snapshots => Snapshot::of_bytes(|_| Err(io::Error::other("broken"))),
-            Ok(()) => Snapshot::of_items(self.numbers.clone().into_iter().chain(padding)),
+            Ok(()) if host.snapshot_padding > 0 => padded_snapshot(self.numbers.clone(), host.snapshot_padding),
+            Ok(()) => Snapshot::of_items(self.numbers.clone()),
             Err(error) => Snapshot::of_bytes(|_| Err(error)),
         }
     }
@@ -94,9 +94,10 @@ impl App for List {
         host.committed.0.clear();
         host.synced.0.clear();
         host.call("restore")?;
-        self.numbers = snapshot.items().collect::<io::Result<_>>()?;
-        self.numbers.retain(|number| *number != PADDING);
-        Ok(())
+        let mut source = BufReader::new(snapshot);
+        let items = SnapshotReader::new(&mut source).items::<u64>();
+        self.numbers = items.take_while(|item| !matches!(item, Ok(PADDING_FOLLOWS))).collect::<io::Result<_>>()?;
+        SnapshotReader::new(&mut source).items::<String>().try_for_each(|padding| padding.map(drop))
     }
 
     fn app_version(&self) -> u32 {
@@ -128,5 +129,14 @@ impl Database for List {
     }
 }
 
-/// Takes 14 bytes as an item.
-const PADDING: u64 = u64::MAX - 1;
+/// The padding has large items, because each item costs time.
+fn padded_snapshot(numbers: Vec<u64>, bytes: usize) -> Snapshot {
+    // With its two length prefixes, this text takes 4,096 bytes.
+    let padding = core::iter::repeat_n("x".repeat(4_090), bytes / 4_096);
+    Snapshot::of_bytes(move |out| {
+        Snapshot::of_items(numbers.into_iter().chain([PADDING_FOLLOWS])).write_to(out)?;
+        Snapshot::of_items(padding).write_to(out)
+    })
+}
+
+const PADDING_FOLLOWS: u64 = u64::MAX - 1;
