@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use blockraft_raft::internal::ScopedTasks;
-use blockraft_test_inputs::{replay_hint, rounds, seeds};
+use blockraft_test_inputs::{replay_hint, rounds, seeds, sized};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
@@ -28,17 +28,23 @@ use crate::tests::simulation::run_state::{RunState, Sabotage};
 
 #[test]
 fn groups_survive_faults_while_they_are_created_moved_and_deleted() {
-    let seeds = seeds(0..rounds(8, 100));
-    let mut totals = BTreeMap::<_, u64>::new();
+    let events =
+        ["created", "moved", "returned", "deleted", "refused", "crashes", "acknowledged", "restores", "fenced"];
+    let default_seeds = 0..rounds(8, 100);
+    let seeds = seeds(default_seeds.clone());
+    let may_end_early = sized(seeds == default_seeds, false);
+    let mut totals = BTreeMap::<&str, u64>::new();
     for seed in seeds.clone() {
+        if may_end_early && seed >= 3 && events.iter().all(|event| totals.contains_key(event)) {
+            break;
+        }
         let counts = run(seed, None).unwrap_or_else(|failure| panic!("{failure}\n{}", replay_hint(seed)));
         for (event, count) in counts.into_iter().filter(|(event, _)| *event != "trace") {
             *totals.entry(event).or_default() += count;
         }
     }
     println!("{seeds:?}: {totals:?}");
-    for event in ["created", "moved", "returned", "deleted", "refused", "crashes", "acknowledged", "restores", "fenced"]
-    {
+    for event in events {
         assert!(seeds.end - seeds.start < 8 || totals.contains_key(event), "no run has counted `{event}`");
     }
 }
