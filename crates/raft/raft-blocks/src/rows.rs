@@ -337,10 +337,8 @@ impl BufferedRowTable {
         let sources: Vec<Vec<(Key, bool)>> = [stored].into_iter().chain(layers).collect();
         let ends = sources.iter().filter(|keys| keys.len() == limit).filter_map(|keys| Some(&keys.last()?.0));
         let next = ends.min().cloned();
-        let known = sources.into_iter().flatten().filter(|(key, _)| next.as_ref().is_none_or(|next| key <= next));
-        let mut merged = BTreeMap::new();
-        merged.extend(known);
-        let removed = merged.iter().take_while(|(_, is_present)| !**is_present).last();
+        let merged = merge_newest(sources.into_iter(), next.as_ref());
+        let removed = merged.iter().take_while(|(_, is_present)| !*is_present).last();
         if let Some((last_removed, _)) = removed {
             self.gaps.add(start, behind(&set.row(last_removed.as_bytes())));
         }
@@ -458,6 +456,15 @@ impl BufferedRowTable {
     fn layers(&self) -> impl DoubleEndedIterator<Item = &WriteBuffer> {
         self.sealed.iter().map(Arc::as_ref).chain([&self.recent])
     }
+}
+
+/// Merges the sorted rows of `sources`, which come oldest first, up to the key `last`. Keeps the newest row of each key.
+fn merge_newest<K: Ord, V>(sources: impl DoubleEndedIterator<Item = Vec<(K, V)>>, last: Option<&K>) -> Vec<(K, V)> {
+    let mut rows = Vec::from_iter(sources.rev().flatten().filter(|(key, _)| last.is_none_or(|last| key <= last)));
+    // The stable sort merges runs that are already sorted, and keeps the newest row of each key first.
+    rows.sort_by(|(one, _), (other, _)| one.cmp(other));
+    rows.dedup_by(|older, newer| older.0 == newer.0);
+    rows
 }
 
 fn row_of(change: &Change) -> &[u8] {

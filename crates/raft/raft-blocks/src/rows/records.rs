@@ -1,7 +1,7 @@
 //! Reads and writes the key-value maps of the block list's table. Changes pass through the same write buffers as those
 //! of the key sets.
 
-use std::collections::BTreeMap;
+use std::borrow::Cow;
 use std::io;
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use blockraft_table::{KeyRange, PageLimit, Table};
 
 use crate::rows::gaps::behind;
 use crate::rows::map::RowRange;
-use crate::rows::{BufferedRowTable, ROW_BYTES, WriteBuffer};
+use crate::rows::{BufferedRowTable, ROW_BYTES, WriteBuffer, merge_newest};
 
 /// A key and its value.
 pub(crate) type KeyValue = (Vec<u8>, Vec<u8>);
@@ -93,24 +93,23 @@ impl BufferedRowTable {
         let start = self.gaps.skip(map.row(first));
         let range = KeyRange { first: &start, end: &end };
         let stored = table.map(|table| self.checked(table.view().scan_page(range, limit))).transpose()?;
-        let mut sources =
-            vec![PageSource::of(stored.into_iter().flatten().map(|(row, value)| (row, Some(value))), limit)];
+        let owned = |(row, value): KeyValue| (Cow::<[u8]>::Owned(row), Some(Cow::<[u8]>::Owned(value)));
+        let mut sources = vec![PageSource::of(stored.into_iter().flatten().map(owned), limit)];
         for layer in self.layers() {
             let records = layer.records.range(start.clone()..).take_while(|(row, _)| **row < end);
-            sources.push(PageSource::of(records.map(|(row, value)| (row.clone(), value.clone())), limit));
+            let rows = records.map(|(row, value)| (Cow::Borrowed(row.as_slice()), value.as_deref().map(Cow::Borrowed)));
+            sources.push(PageSource::of(rows, limit));
         }
         let ends = sources.iter().filter(|source| source.has_more).filter_map(|source| Some(&source.rows.last()?.0));
         let last = ends.min().cloned();
-        let rows = sources.into_iter().flat_map(|source| source.rows);
-        let mut merged = BTreeMap::new();
-        merged.extend(rows.filter(|(row, _)| last.as_ref().is_none_or(|last| row <= last)));
+        let merged = merge_newest(sources.into_iter().map(|source| source.rows), last.as_ref());
         if let Some((last_removed, _)) = merged.iter().take_while(|(_, value)| value.is_none()).last() {
             self.gaps.add(start, behind(last_removed));
         }
         let prefix = map.row(&[]);
         let key_of = |row: &[u8]| row.strip_prefix(prefix.as_slice()).map(<[u8]>::to_vec);
         Ok(KeyValuePage {
-            pairs: merged.into_iter().filter_map(|(row, value)| key_of(&row).zip(value)).collect(),
+            pairs: merged.into_iter().filter_map(|(row, value)| Some((key_of(&row)?, value?.into_owned()))).collect(),
             last: last.as_deref().and_then(key_of),
         })
     }
@@ -122,17 +121,21 @@ impl BufferedRowTable {
 }
 
 /// The key-value pairs that the table, or one write buffer, contributes to a page.
-struct PageSource {
-    rows: Vec<(Vec<u8>, Option<Vec<u8>>)>,
+struct PageSource<'a> {
+    rows: Vec<PageRow<'a>>,
     has_more: bool,
 }
 
-impl PageSource {
-    fn of(rows: impl Iterator<Item = (Vec<u8>, Option<Vec<u8>>)>, limit: PageLimit) -> Self {
+/// A row with its value, or `None` for a tombstone. The rows of a write buffer are borrowed, since many of them don't
+/// end up in the page.
+type PageRow<'a> = (Cow<'a, [u8]>, Option<Cow<'a, [u8]>>);
+
+impl<'a> PageSource<'a> {
+    fn of(rows: impl Iterator<Item = PageRow<'a>>, limit: PageLimit) -> Self {
         let mut source = Self { rows: Vec::new(), has_more: false };
         let mut bytes = 0;
         for (row, value) in rows {
-            bytes += row.len() + value.as_ref().map_or(0, Vec::len);
+            bytes += row.len() + value.as_deref().map_or(0, <[u8]>::len);
             source.rows.push((row, value));
             if limit.is_reached(source.rows.len(), bytes) {
                 return Self { has_more: true, ..source };
