@@ -6,6 +6,8 @@
 //!
 //! The check after a start asks the store for every key. The store's label wouldn't reveal single lost blocks.
 
+mod lacking_peers;
+
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -21,6 +23,7 @@ use crate::backend::{BlockStoreBackend, PAGE_KEYS, damaged, parse_all};
 use crate::fetch_protocol::{LocalBlockRead, request};
 use crate::key::Key;
 use crate::owner::SealMoment;
+use crate::repair::lacking_peers::LackingPeers;
 use crate::replica::BlockStoreReplica;
 use crate::tracker::effect::Action;
 use crate::tracker::event::{Event, ReadPurpose};
@@ -111,11 +114,12 @@ pub(crate) struct RepairRunner<B: BlockStoreBackend> {
     /// The number of blocks fetched from peers since the last time that no block was missing; `None` while no block is
     /// missing.
     fetched: Mutex<Option<usize>>,
+    lacking: LackingPeers,
 }
 
 impl<B: BlockStoreBackend> RepairRunner<B> {
     pub(crate) fn new(replica: Arc<BlockStoreReplica<B>>, peers: Arc<Peers>) -> Self {
-        Self { replica, peers, fetched: Mutex::default() }
+        Self { replica, peers, fetched: Mutex::default(), lacking: LackingPeers::default() }
     }
 
     /// Takes the batches of missing blocks whose repair may start now. Each batch must be passed to [`run`](Self::run).
@@ -165,7 +169,8 @@ impl<B: BlockStoreBackend> RepairRunner<B> {
         let mut total = 0;
         let mut absences = BTreeMap::<(Key, NodeId), BlockAbsenceVerdict>::new();
         let mut unstored = BTreeSet::new();
-        while let Some(peer) = self.least_busy(&mut unasked) {
+        let asked_last = self.lacking.begin_batch(missing.len());
+        while let Some(peer) = self.least_busy(&mut unasked, &asked_last) {
             let mut keys = Vec::from_iter(missing.keys().filter(|key| !unstored.contains(*key)).cloned());
             loop {
                 keys.retain(|key| self.replica.view().is_in(CopySet::Missing, key).unwrap_or(false));
@@ -173,6 +178,7 @@ impl<B: BlockStoreBackend> RepairRunner<B> {
                 let asked = keys.clone();
                 let outcome = self.replica.spawn(move |replica| replica.store_response(&asked, &response)).await?;
                 total += outcome.stored;
+                self.lacking.note_response(peer, outcome.covered.saturating_sub(outcome.stored));
                 *self.fetched.lock().get_or_insert(0) += outcome.stored;
                 absences.extend(outcome.absences.into_iter().map(|(key, absence)| ((key, peer), absence)));
                 unstored.extend(outcome.unstored);
@@ -202,7 +208,7 @@ impl<B: BlockStoreBackend> RepairRunner<B> {
         let Some(Action::Relay(waiting)) = self.replica.owner.handle(Event::RelayRequested)? else { return Ok(()) };
         let mut waiting = BTreeMap::from_iter(waiting);
         let mut unasked = self.peers.connected();
-        while let Some(peer) = self.least_busy(&mut unasked) {
+        while let Some(peer) = self.least_busy(&mut unasked, &[]) {
             let mut keys = Vec::from_iter(waiting.keys().cloned());
             while let Some(response) = self.ask(peer, &keys).await? {
                 let asked = keys.clone();
@@ -216,9 +222,10 @@ impl<B: BlockStoreBackend> RepairRunner<B> {
         Ok(())
     }
 
-    fn least_busy(&self, peers: &mut Vec<NodeId>) -> Option<NodeId> {
+    /// Takes the least busy of `peers`, but one of `asked_last` only if no other is left.
+    fn least_busy(&self, peers: &mut Vec<NodeId>, asked_last: &[NodeId]) -> Option<NodeId> {
         let requests = self.replica.requests.lock();
-        let peer = *peers.iter().min_by_key(|peer| requests.get(peer))?;
+        let peer = peers.iter().copied().min_by_key(|peer| (asked_last.contains(peer), requests.get(peer).copied()))?;
         peers.retain(|other| *other != peer);
         Some(peer)
     }
