@@ -6,6 +6,8 @@
 //!
 //! The check after a start asks the store for every key. The store's label wouldn't reveal single lost blocks.
 
+mod lacking_peers;
+
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -21,6 +23,7 @@ use crate::backend::{BlockStoreBackend, PAGE_KEYS, damaged, parse_all};
 use crate::fetch_protocol::{LocalBlockRead, request};
 use crate::key::Key;
 use crate::owner::SealMoment;
+use crate::repair::lacking_peers::LackingPeers;
 use crate::replica::BlockStoreReplica;
 use crate::tracker::effect::Action;
 use crate::tracker::event::{Event, ReadPurpose};
@@ -35,6 +38,15 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         keys.chunks(PAGE_KEYS).try_for_each(|keys| self.find_missing(keys))?;
         self.owner.handle(Event::CheckEnded(ticket))?;
         self.owner.limit_rows(SealMoment::BetweenTransactions).map(drop)
+    }
+
+    /// Flushes the blocks that a batch has stored, unless another flush is running and few blocks are unflushed. They
+    /// then stay *repaired* until a later batch or the background task flushes them.
+    ///
+    /// A flush waits for all queued writes. If every batch waited for one, all batches would end together, and the
+    /// store would be idle while the next ones are fetched.
+    pub(crate) fn flush_fetched(&self) -> io::Result<()> {
+        if self.flushing.is_locked() && !self.view().status().is_flush_due { Ok(()) } else { self.flush() }
     }
 
     /// As [`verify_own`](Self::verify_own), but leaves out the read of a block that the store says it lacks.
@@ -102,11 +114,12 @@ pub(crate) struct RepairRunner<B: BlockStoreBackend> {
     /// The number of blocks fetched from peers since the last time that no block was missing; `None` while no block is
     /// missing.
     fetched: Mutex<Option<usize>>,
+    lacking: LackingPeers,
 }
 
 impl<B: BlockStoreBackend> RepairRunner<B> {
     pub(crate) fn new(replica: Arc<BlockStoreReplica<B>>, peers: Arc<Peers>) -> Self {
-        Self { replica, peers, fetched: Mutex::default() }
+        Self { replica, peers, fetched: Mutex::default(), lacking: LackingPeers::default() }
     }
 
     /// Takes the batches of missing blocks whose repair may start now. Each batch must be passed to [`run`](Self::run).
@@ -132,7 +145,7 @@ impl<B: BlockStoreBackend> RepairRunner<B> {
             stored = self.fetch(missing, ticket).await?;
         }
         if stored > 0 || self.replica.view().status().must_flush {
-            self.replica.spawn(BlockStoreReplica::flush).await?;
+            self.replica.spawn(BlockStoreReplica::flush_fetched).await?;
         }
         if keys.iter().any(|key| self.is_unserved(key)) {
             // Reads are waiting for blocks that no peer supplied. Catch up with the log before failing those reads: the
@@ -156,7 +169,8 @@ impl<B: BlockStoreBackend> RepairRunner<B> {
         let mut total = 0;
         let mut absences = BTreeMap::<(Key, NodeId), BlockAbsenceVerdict>::new();
         let mut unstored = BTreeSet::new();
-        while let Some(peer) = self.least_busy(&mut unasked) {
+        let asked_last = self.lacking.begin_batch(missing.len());
+        while let Some(peer) = self.least_busy(&mut unasked, &asked_last) {
             let mut keys = Vec::from_iter(missing.keys().filter(|key| !unstored.contains(*key)).cloned());
             loop {
                 keys.retain(|key| self.replica.view().is_in(CopySet::Missing, key).unwrap_or(false));
@@ -164,6 +178,7 @@ impl<B: BlockStoreBackend> RepairRunner<B> {
                 let asked = keys.clone();
                 let outcome = self.replica.spawn(move |replica| replica.store_response(&asked, &response)).await?;
                 total += outcome.stored;
+                self.lacking.note_response(peer, outcome.covered.saturating_sub(outcome.stored));
                 *self.fetched.lock().get_or_insert(0) += outcome.stored;
                 absences.extend(outcome.absences.into_iter().map(|(key, absence)| ((key, peer), absence)));
                 unstored.extend(outcome.unstored);
@@ -193,7 +208,7 @@ impl<B: BlockStoreBackend> RepairRunner<B> {
         let Some(Action::Relay(waiting)) = self.replica.owner.handle(Event::RelayRequested)? else { return Ok(()) };
         let mut waiting = BTreeMap::from_iter(waiting);
         let mut unasked = self.peers.connected();
-        while let Some(peer) = self.least_busy(&mut unasked) {
+        while let Some(peer) = self.least_busy(&mut unasked, &[]) {
             let mut keys = Vec::from_iter(waiting.keys().cloned());
             while let Some(response) = self.ask(peer, &keys).await? {
                 let asked = keys.clone();
@@ -207,9 +222,10 @@ impl<B: BlockStoreBackend> RepairRunner<B> {
         Ok(())
     }
 
-    fn least_busy(&self, peers: &mut Vec<NodeId>) -> Option<NodeId> {
+    /// Takes the least busy of `peers`, but one of `asked_last` only if no other is left.
+    fn least_busy(&self, peers: &mut Vec<NodeId>, asked_last: &[NodeId]) -> Option<NodeId> {
         let requests = self.replica.requests.lock();
-        let peer = *peers.iter().min_by_key(|peer| requests.get(peer))?;
+        let peer = peers.iter().copied().min_by_key(|peer| (asked_last.contains(peer), requests.get(peer).copied()))?;
         peers.retain(|other| *other != peer);
         Some(peer)
     }
