@@ -2,6 +2,7 @@
 
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, IoSlice};
+use std::ops::Range;
 use std::sync::Arc;
 
 use blockraft_log::WriteTotals;
@@ -80,13 +81,12 @@ impl LogAppender {
         let bytes: u64 = parts.iter().map(|part| part.len() as u64).sum();
         let end = tail.end + bytes;
         self.small_bytes = if bytes <= SMALL_FRAME_BYTES { self.small_bytes + bytes } else { 0 };
+        tail.segment.file.write_at(&mut parts, tail.end)?;
         let mut zeros = 0;
         if tail.length < end {
             zeros = segment_bytes.saturating_sub(end).min(self.small_bytes).min(ZERO_BYTES_MAX);
-            let starts = (0..zeros as usize).step_by(ZEROS.len());
-            parts.extend(starts.map(|start| IoSlice::new(&ZEROS[..ZEROS.len().min(zeros as usize - start)])));
+            write_zeros(&tail.segment, end..end + zeros)?;
         }
-        tail.segment.file.write_at(&mut parts, tail.end)?;
         tail.segment.file.sync()?;
         self.totals.bytes_written += bytes + zeros;
         self.totals.syncs += 1 + self.watermark.raise(self.frames, urgency)?;
@@ -95,6 +95,21 @@ impl LogAppender {
         tail.length = tail.length.max(end + zeros);
         Ok(())
     }
+}
+
+/// Fills `range` with zeros, in aligned pieces that each take a write of their own.
+///
+/// Linux sizes a folio (a group of pages in the page cache) by the write that creates it. Each later write and sync of a
+/// small frame goes through all blocks of its folio, and the whole folio counts as dirty.
+fn write_zeros(segment: &Segment, range: Range<u64>) -> io::Result<()> {
+    let piece_bytes = ZEROS.len() as u64;
+    let mut offset = range.start;
+    while offset < range.end {
+        let bytes = (piece_bytes - offset % piece_bytes).min(range.end - offset);
+        segment.file.write_at(&mut [IoSlice::new(&ZEROS[..bytes as usize])], offset)?;
+        offset += bytes;
+    }
+    Ok(())
 }
 
 /// The segment size, copy size and checksum salt that the log uses for writing. Tests can override them.
@@ -143,4 +158,5 @@ const SEGMENT_BYTES_MIN: u64 = 4 << 20;
 /// For a larger frame, writing its space twice costs as much as that update.
 const SMALL_FRAME_BYTES: u64 = 128 << 10;
 const ZERO_BYTES_MAX: u64 = 1 << 20;
+/// The zeros of one write. Smaller pieces would take more system calls, and larger ones make larger folios.
 static ZEROS: [u8; 64 << 10] = [0; _];

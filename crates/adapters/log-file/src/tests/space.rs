@@ -34,6 +34,21 @@ fn few_syncs_of_small_frames_change_the_length_of_the_file() {
 }
 
 #[test]
+fn zeros_extend_the_file_in_small_writes_without_another_sync() {
+    let (disk, mut log) = two_groups(1 << 30);
+    let segment_bytes = || disk.files().into_iter().find(|(name, _)| name.ends_with(".segment")).unwrap().1.len();
+    append(&mut log, BUSY, 100_000).unwrap();
+    let calls = disk.state().calls.clone();
+    let [Call::Write(_), zeros @ .., Call::Sync { .. }] = calls.as_slice() else { panic!("{calls:?}") };
+    // The zeros run from about 100,000 to 200,000, across two multiples of 64 KiB.
+    assert_eq!(zeros.len(), 3, "{calls:?}");
+    assert!(zeros.iter().all(|call| matches!(call, Call::Write(parts) if parts.len() == 1)), "{calls:?}");
+    let extended = segment_bytes();
+    append(&mut log, BUSY, 99_000).unwrap();
+    assert_eq!(segment_bytes(), extended);
+}
+
+#[test]
 fn large_entries_are_written_once_even_between_small_ones() {
     let (_disk, mut log) = two_groups(1 << 30);
     for _ in 0..10 {
@@ -74,8 +89,8 @@ fn compacting_a_single_busy_group_copies_no_entry() {
     for _ in 0..200 {
         disk.state().calls.clear();
         append_and_compact(&mut log, 90);
-        // A frame without entries has two parts at most.
-        let has_entries = |call: &&Call| matches!(call, Call::Write(parts) if parts.len() > 2);
+        // A frame without entries has one part, and so has a write of zeros.
+        let has_entries = |call: &&Call| matches!(call, Call::Write(parts) if parts.len() > 1);
         assert_eq!(disk.state().calls.iter().filter(has_entries).count(), 1);
         assert!(segments(&disk) <= 8);
     }
