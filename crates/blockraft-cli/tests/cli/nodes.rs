@@ -150,7 +150,7 @@ fn bench_measures_names_what_limits_puts_and_leaves_nothing() {
     let lines = bench.objects();
     for (line, operation) in lines.iter().zip(["put", "get"]) {
         assert_eq!(line["operation"], json!(operation));
-        assert!(line["blocks_per_second"].as_f64().unwrap() > 0.0 && line["failed"] == json!(0), "{line}");
+        assert!(line["blocks_per_second"].as_f64().unwrap() > 1.0 && line["failed"] == json!(0), "{line}");
     }
     let puts = lines[2]["put_times"]["put"]["count"].as_u64().unwrap();
     assert!(puts > 1 && lines[3]["limit"].is_string(), "{lines:?}");
