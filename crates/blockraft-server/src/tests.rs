@@ -1,5 +1,6 @@
 //! Tests of servers through the public API.
 
+pub(crate) mod addresses;
 mod backups;
 mod bucket_writes;
 mod buckets;

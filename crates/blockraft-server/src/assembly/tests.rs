@@ -1,7 +1,6 @@
 //! Tests of nodes over QUIC on loopback: members serve, and unknown peers are refused.
 
 use std::fs;
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use blockraft_blocks::{Block, HashCode};
@@ -13,14 +12,12 @@ use blockraft_types::{GroupId, Incarnation};
 
 use crate::data_dir::DataDir;
 use crate::init::{InitOptions, InitializedCluster, run};
-use crate::location::{SINGLE_NODE_ADDRESS, free_port};
+use crate::tests::addresses::member_addresses;
 use crate::tests::settle::{WATCHDOG, eventually};
 use crate::{ErrorKind, RaftConfig, Server};
 
 fn form(dir: &Path) -> InitializedCluster {
-    let anywhere = SocketAddr::new(SINGLE_NODE_ADDRESS.ip(), 0);
-    let addresses = (0..3).map(|_| free_port(anywhere).expect("loopback has free ports")).collect();
-    run(InitOptions { dir: dir.to_owned(), addresses }).expect("formed")
+    run(InitOptions { dir: dir.to_owned(), addresses: member_addresses(3) }).expect("formed")
 }
 
 /// Starts a member whose requests outlast the elections that a busy machine causes.
@@ -193,8 +190,7 @@ async fn a_node_whose_write_ahead_log_was_cut_makes_that_good_and_its_vote_count
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_single_node_whose_write_ahead_log_was_cut_refuses_each_time_and_keeps_the_evidence() {
     let parent = tempfile::tempdir().expect("a temporary directory");
-    let anywhere = SocketAddr::new(SINGLE_NODE_ADDRESS.ip(), 0);
-    let addresses = vec![free_port(anywhere).expect("loopback has free ports")];
+    let addresses = member_addresses(1);
     let formed = run(InitOptions { dir: parent.path().join("cluster"), addresses }).expect("formed");
     let data_dir = &formed.members[0].data_dir;
     let single_node = serve(data_dir).await;

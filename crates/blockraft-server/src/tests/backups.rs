@@ -1,6 +1,5 @@
 //! A backup of a cluster that changes meanwhile has exactly the state of its position.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,6 +19,7 @@ use crate::backup::repository::{BOOTSTRAP_ID_REFERENCE, BackupSource, BackupSour
 use crate::backup::{ClusterBackupSource, RestoreOptions, restore};
 use crate::init::{self, InitOptions};
 use crate::location::lasting_address;
+use crate::tests::addresses::member_addresses;
 use crate::tests::settle::WATCHDOG;
 
 /// Changes the cluster behind the first page of the first dump.
@@ -82,12 +82,8 @@ async fn until(holds: impl Fn() -> bool) {
 
 async fn back_up_and_restore(stops_node: bool) {
     let directory = tempfile::tempdir().unwrap();
-    let mut addresses = BTreeSet::new();
-    while addresses.len() < 3 {
-        addresses.insert(lasting_address());
-    }
     let dir = directory.path().join("old");
-    let formed = init::run(InitOptions { dir, addresses: addresses.into_iter().collect() }).unwrap();
+    let formed = init::run(InitOptions { dir, addresses: member_addresses(3) }).unwrap();
     let mut servers = join_all(formed.members.iter().map(|member| serve(&member.data_dir))).await;
     assert!(servers[0].node().put_many_once(blocks(0..20)).await.iter().all(Result::is_ok));
     until(|| servers.iter().all(|server| server.node().status().catalog.blocks == 20)).await;

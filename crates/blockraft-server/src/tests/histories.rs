@@ -9,7 +9,7 @@ use blockraft_node::Consistency;
 use blockraft_types::NodeId;
 
 use crate::bootstrap::inquiry::{BootstrapInquiryResponse, ask};
-use crate::location::lasting_address;
+use crate::tests::addresses::member_addresses;
 use crate::tests::settle::{WATCHDOG, eventually, settle};
 use crate::{ClusterPlan, ClusterSecret, Server, admit};
 
@@ -22,10 +22,9 @@ struct Pair {
 
 impl Pair {
     fn new() -> Self {
-        let first = lasting_address();
-        let second = std::iter::repeat_with(lasting_address).find(|second| *second != first).expect("endless");
+        let addresses = member_addresses(2).try_into().expect("two");
         let secret = ClusterSecret::generate().expect("made");
-        Self { root: tempfile::tempdir().expect("made"), secret, addresses: [first, second] }
+        Self { root: tempfile::tempdir().expect("made"), secret, addresses }
     }
 
     fn volume(&self, name: &str) -> PathBuf {

@@ -1,6 +1,5 @@
 //! Backups and checkpoints continue without lost blocks, but not without blocks that are only out of reach.
 
-use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
@@ -13,6 +12,7 @@ use blockraft_objects_s3::{S3Settings, Target};
 use blockraft_types::Position;
 use futures::future::try_join_all;
 
+use super::addresses::member_addresses;
 use super::buckets::{attach, blocks, builder, checkpoint, hurry, put};
 use super::settle::WATCHDOG;
 use super::stored_cluster::{files, stop, until};
@@ -20,15 +20,10 @@ use crate::Server;
 use crate::backup::ClusterBackupSource;
 use crate::backup::repository::{BackupError, CreatedBackup, OnMissingBlocks, Repository, VerifyDepth};
 use crate::init::{self, InitOptions};
-use crate::location::lasting_address;
 use crate::recover::{further_checkpoint, survey};
 
 async fn cluster(dir: &Path, members: usize) -> Vec<Server> {
-    let mut addresses = BTreeSet::new();
-    while addresses.len() < members {
-        addresses.insert(lasting_address());
-    }
-    let formed = init::run(InitOptions { dir: dir.to_owned(), addresses: addresses.into_iter().collect() }).unwrap();
+    let formed = init::run(InitOptions { dir: dir.to_owned(), addresses: member_addresses(members) }).unwrap();
     // During an election, a backup can't confirm that a block is lost.
     let start = |dir: &Path| builder(dir).set("election_min_ms", 3_000).set("election_max_ms", 4_000).start();
     let servers = try_join_all(formed.members.iter().map(|member| start(&member.data_dir))).await.unwrap();
