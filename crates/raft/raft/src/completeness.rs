@@ -242,4 +242,4 @@ impl<A: App> RaftNode<A> {
 
 /// The initial pause between two queries about the peers' blocks. It doubles up to `PAUSE_MAX`.
 const PAUSE_MIN: Duration = Duration::from_millis(5);
-const PAUSE_MAX: Duration = Duration::from_millis(200);
+const PAUSE_MAX: Duration = Duration::from_millis(50);
