@@ -117,21 +117,36 @@ impl<R> WriteQueue<R> {
         Self { own, commands: Mutex::new(commands), arrived: Notify::new(), capacity_freed: Notify::new() }
     }
 
-    /// Queues a command once the queue has capacity, and waits for its reply.
-    pub(crate) async fn write(
+    /// Queues a command now, or once the queue has capacity, and returns a future for its reply.
+    pub(crate) fn write(
         &self,
         call: Box<EncodedCallCommands>,
         deadline: Instant,
-    ) -> Result<CallReplies<R>, Error> {
+    ) -> impl Future<Output = Result<CallReplies<R>, Error>> {
         let (caller, reply) = oneshot::channel();
-        let mut command = QueuedCommand { call, deadline, behind: 0, caller: Some(caller) };
-        while let Some(back) = self.push(command)? {
-            command = back;
+        let pushed = self.push(QueuedCommand { call, deadline, behind: 0, caller: Some(caller) });
+        // The rare wait for capacity is boxed, so that its timer doesn't enlarge the future of every write.
+        let pushed = pushed.map(|back| back.map(|command| Box::pin(self.push_later(command))));
+        async move {
+            let waiting = pushed?;
+            if let Some(waiting) = waiting {
+                waiting.await?;
+            }
+            reply.await.unwrap_or_else(|_| Err(ErrorKind::Unknown.saying(UNKNOWN)))
+        }
+    }
+
+    /// Waits until the full queue has capacity, and adds `command` to it.
+    async fn push_later(&self, command: QueuedCommand<R>) -> Result<(), Error> {
+        let deadline = command.deadline;
+        let mut waiting = Some(command);
+        while let Some(command) = waiting {
             timeout_at(deadline, self.capacity_freed.notified())
                 .await
                 .map_err(|_| self.commands.lock().too_late(deadline))?;
+            waiting = self.push(command)?;
         }
-        reply.await.unwrap_or_else(|_| Err(ErrorKind::Unknown.saying(UNKNOWN)))
+        Ok(())
     }
 
     /// Adds `command` to the queue, or gives it back to the caller if the queue is full.
