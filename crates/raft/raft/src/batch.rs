@@ -92,19 +92,30 @@ pub(crate) fn as_marker(entry: &Entry) -> Option<(NodeId, u64)> {
 }
 
 /// The encoded commands of one `append_entry` or `append_entries` call. They always go into the same batch.
+///
+/// The write queue reads every call several times, and a write's futures contain it. So the struct is small, and the
+/// usual call with a single command has no allocation other than `bytes`.
 pub(crate) struct EncodedCallCommands {
     /// [`PREFIX_BYTES_MAX`] bytes reserved for a batch header, followed by the encoded commands.
     pub(crate) bytes: Vec<u8>,
-    /// Takes over the buffer from `bytes` once `share_as_batch` has turned it into a batch.
-    pub(crate) shared: Option<Bytes>,
-    /// The offset in `bytes` at which each command after the first begins.
+    /// The `CommandKind` of the call's first command, for admission control.
+    pub(crate) kind: CommandKind,
+    /// The version that the group must have reached before the commands are proposed.
+    pub(crate) version: u32,
+    pub(crate) adds_blocks: bool,
+    extras: Option<Box<CallExtras>>,
+}
+
+/// The parts of [`EncodedCallCommands`] that most calls don't need.
+#[derive(Default)]
+pub(crate) struct CallExtras {
+    /// Takes over the call's buffer once `share_as_batch` has turned it into a batch.
+    shared: Option<Bytes>,
+    /// The offset in the call's buffer at which each command after the first begins.
     pub(crate) splits: Vec<usize>,
     /// Unencoded copies of commands, with their positions in the call. This member applies a copy instead of decoding
     /// the command again.
     pub(crate) originals: Vec<(usize, OriginalCommand)>,
-    pub(crate) adds_blocks: bool,
-    /// The `CommandKind` of the call's first command, for admission control.
-    pub(crate) kind: CommandKind,
     /// The kinds of the call's commands after the first.
     pub(crate) later_kinds: Vec<CommandKind>,
     /// How long the caller keeps waiting after the request timeout, if the commands may already have been appended to a
@@ -117,21 +128,33 @@ impl EncodedCallCommands {
     pub(crate) fn new() -> Self {
         let mut bytes = Vec::with_capacity(PREFIX_BYTES_MAX + 64);
         bytes.resize(PREFIX_BYTES_MAX, 0);
-        Self {
-            bytes,
-            shared: None,
-            splits: Vec::new(),
-            originals: Vec::new(),
-            adds_blocks: false,
-            extra_wait: Duration::ZERO,
-            kind: 0,
-            later_kinds: Vec::new(),
-        }
+        Self { bytes, kind: 0, version: 0, adds_blocks: false, extras: None }
+    }
+
+    /// Returns the call's extras, and allocates them at the first use.
+    pub(crate) fn extras_mut(&mut self) -> &mut CallExtras {
+        self.extras.get_or_insert_default()
+    }
+
+    /// See [`CallExtras::splits`].
+    pub(crate) fn splits(&self) -> &[usize] {
+        self.extras.as_ref().map(|extras| extras.splits.as_slice()).unwrap_or_default()
+    }
+
+    /// See [`CallExtras::extra_wait`].
+    pub(crate) fn extra_wait(&self) -> Duration {
+        self.extras.as_ref().map_or(Duration::ZERO, |extras| extras.extra_wait)
+    }
+
+    /// Removes and returns [`CallExtras::originals`].
+    pub(crate) fn take_originals(&mut self) -> Vec<(usize, OriginalCommand)> {
+        self.extras.as_mut().map(|extras| core::mem::take(&mut extras.originals)).unwrap_or_default()
     }
 
     /// Returns the kind of each command, in order.
     pub(crate) fn kinds(&self) -> impl Iterator<Item = CommandKind> {
-        core::iter::once(self.kind).chain(self.later_kinds.iter().copied())
+        let later = self.extras.as_ref().map(|extras| extras.later_kinds.as_slice()).unwrap_or_default();
+        core::iter::once(self.kind).chain(later.iter().copied())
     }
 
     /// Returns the same bytes as [`encode`] for this call alone, without copying the command.
@@ -140,7 +163,7 @@ impl EncodedCallCommands {
     /// memory.
     pub(crate) fn share_as_batch(&mut self, header: BatchHeader) -> Option<Bytes> {
         let is_compact = self.bytes.capacity() - self.bytes.len() <= self.bytes.len() / 8;
-        if !self.splits.is_empty() || self.shared.is_some() || !is_compact {
+        if !self.splits().is_empty() || self.shared().is_some() || !is_compact {
             return None;
         }
         let header = encode(header, core::iter::empty());
@@ -148,20 +171,29 @@ impl EncodedCallCommands {
         let start = HEADER_BYTES_MAX.checked_sub(header.len())?;
         self.bytes.get_mut(start..HEADER_BYTES_MAX)?.copy_from_slice(&header);
         self.bytes.get_mut(HEADER_BYTES_MAX..PREFIX_BYTES_MAX)?.copy_from_slice(&length.to_le_bytes());
-        Some(self.shared.insert(core::mem::take(&mut self.bytes).into()).slice(start..))
+        let bytes = Bytes::from(core::mem::take(&mut self.bytes));
+        Some(self.extras_mut().shared.insert(bytes).slice(start..))
     }
 
     pub(crate) fn commands(&self) -> impl Iterator<Item = &[u8]> + Clone {
-        let splits = self.splits.iter().copied();
-        let bytes = self.shared.as_deref().unwrap_or(&self.bytes);
+        let splits = self.splits().iter().copied();
+        let bytes = self.buffer();
         let ranges = [PREFIX_BYTES_MAX].into_iter().chain(splits.clone()).zip(splits.chain([bytes.len()]));
         ranges.filter_map(|(start, end)| bytes.get(start..end))
     }
 
     /// Returns the size of the commands in bytes, as limited by [`COMMAND_BYTES_MAX`].
-    pub(crate) const fn size(&self) -> usize {
-        let bytes = if let Some(shared) = &self.shared { shared.len() } else { self.bytes.len() };
-        bytes - PREFIX_BYTES_MAX + 4 * self.splits.len()
+    pub(crate) fn size(&self) -> usize {
+        self.buffer().len() - PREFIX_BYTES_MAX + 4 * self.splits().len()
+    }
+
+    /// The prefix and the encoded commands, whether or not a batch shares them.
+    fn buffer(&self) -> &[u8] {
+        self.shared().unwrap_or(&self.bytes)
+    }
+
+    fn shared(&self) -> Option<&[u8]> {
+        self.extras.as_ref()?.shared.as_deref()
     }
 }
 
@@ -216,7 +248,7 @@ mod tests {
         let header = BatchHeader { id, horizon: None };
         let [mut several, mut oversized] = [EncodedCallCommands::new(), EncodedCallCommands::new()];
         several.bytes.extend_from_slice(&[7; 1_000]);
-        several.splits.push(500);
+        several.extras_mut().splits.push(500);
         oversized.bytes.reserve(2_000);
         oversized.bytes.extend_from_slice(&[7; 1_000]);
         assert_eq!((several.share_as_batch(header), oversized.share_as_batch(header)), (None, None));

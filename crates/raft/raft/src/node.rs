@@ -50,7 +50,7 @@ impl<A: App> RaftNode<A> {
     #[doc(alias = "propose", alias = "client_write")]
     pub fn append_entry(&self, command: A::Command) -> impl Future<Output = Result<A::Reply, Error>> + Send {
         let call = encode_call(self.shared().external.as_ref(), &command, core::iter::empty());
-        async move { Ok(self.timed_write(call).await?.1) }
+        self.timed_write(call, |(_, reply)| reply)
     }
 
     /// Replicates `commands` as a unit, and returns their replies. This is much faster than a call for each command.
@@ -79,8 +79,8 @@ impl<A: App> RaftNode<A> {
     ) -> impl Future<Output = Result<Vec<A::Reply>, Error>> + Send {
         let mut commands = commands.into_iter();
         let mut call = commands.next().map(|first| encode_call(self.shared().external.as_ref(), &first, commands));
-        if let Some(Ok((call, _))) = &mut call {
-            call.extra_wait = extra_wait;
+        if let Some(Ok(call)) = &mut call {
+            call.extras_mut().extra_wait = extra_wait;
         }
         self.write_all(call)
     }
@@ -310,25 +310,25 @@ impl<A: App> RaftNode<A> {
         &self.0.shared
     }
 
-    async fn timed_write(
+    /// Writes `call`, and converts its replies with `finish`. A further future for the conversion would need space for
+    /// another copy of `call`.
+    async fn timed_write<T>(
         &self,
-        call: Result<(Box<EncodedCallCommands>, CommandRequirements), Error>,
-    ) -> Result<CallReplies<A::Reply>, Error> {
+        call: Result<EncodedCallCommands, Error>,
+        finish: impl FnOnce(CallReplies<A::Reply>) -> T,
+    ) -> Result<T, Error> {
         let timer = self.shared().observer.request(RequestKind::Write);
-        timer.end(match call {
-            Ok(call) => self.write(call).await,
-            Err(error) => Err(error),
-        })
+        let replies = self.write(call).await;
+        timer.end(replies).map(finish)
     }
 
-    async fn write(
-        &self,
-        (call, CommandRequirements { version, adds_blocks }): (Box<EncodedCallCommands>, CommandRequirements),
-    ) -> Result<CallReplies<A::Reply>, Error> {
+    async fn write(&self, call: Result<EncodedCallCommands, Error>) -> Result<CallReplies<A::Reply>, Error> {
+        let call = call?;
         let shared = self.shared();
         let unless_fenced = |kind| shared.superseded_by().map_or(Ok(()), |by| Err(superseded(kind, by)));
         unless_fenced(ErrorKind::Unavailable)?;
         let deadline = Instant::now() + shared.request_timeout;
+        let version = call.version;
         if version > 0 {
             // Wait until the group has reached the version that the commands need. The future is boxed, so that this
             // rare path doesn't enlarge the future of every write.
@@ -348,7 +348,7 @@ impl<A: App> RaftNode<A> {
             let check = async { shared.running().await?.require_commands(&shared.schema.members, &commands).await };
             Box::pin(self.in_time(check)).await?;
         }
-        if adds_blocks {
+        if call.adds_blocks {
             let running = match self.if_running() {
                 Some(running) => running,
                 None => Box::pin(self.in_time(shared.running())).await?,
@@ -361,12 +361,9 @@ impl<A: App> RaftNode<A> {
         unless_fenced(ErrorKind::Unknown).map(|()| replies)
     }
 
-    async fn write_all(
-        &self,
-        call: Option<Result<(Box<EncodedCallCommands>, CommandRequirements), Error>>,
-    ) -> Result<Vec<A::Reply>, Error> {
+    async fn write_all(&self, call: Option<Result<EncodedCallCommands, Error>>) -> Result<Vec<A::Reply>, Error> {
         let Some(call) = call else { return Ok(Vec::new()) };
-        let (mut replies, last) = self.timed_write(call).await?;
+        let (mut replies, last) = self.timed_write(call, core::convert::identity).await?;
         replies.push(last);
         Ok(replies)
     }
@@ -403,39 +400,22 @@ impl<A: App> RaftNode<A> {
     }
 }
 
-/// The requirements that all members must meet before a call's commands are proposed.
-#[derive(Clone, Copy, Default)]
-struct CommandRequirements {
-    version: u32,
-    adds_blocks: bool,
-}
-
-impl CommandRequirements {
-    fn and<A: App>(self, external: Option<&ExternalData<A, A::Command>>, command: &A::Command) -> Self {
-        let adds_blocks = self.adds_blocks || external.is_some_and(|data| data.adds_blocks(command));
-        Self { version: self.version.max(A::command_version(command)), adds_blocks }
-    }
-}
-
-/// Encodes the commands of one call, and returns them with what they require of the members. Refuses a command that
-/// can't be decoded again, since it would stop every member.
+/// Encodes the commands of one call, and records what they require of the members. Refuses a command that can't be
+/// decoded again, since it would stop every member.
 fn encode_call<A: App>(
     external: Option<&ExternalData<A, A::Command>>,
     first: &A::Command,
     later: impl Iterator<Item = A::Command>,
-) -> Result<(Box<EncodedCallCommands>, CommandRequirements), Error> {
-    // The call is moved through several futures and queues, which costs more than an allocation.
-    let mut call = Box::new(EncodedCallCommands::new());
+) -> Result<EncodedCallCommands, Error> {
+    let mut call = EncodedCallCommands::new();
     call.kind = append_command::<A>(&mut call, external, first)?;
-    let mut needs = CommandRequirements::default().and(external, first);
     for command in later {
-        call.splits.push(call.bytes.len());
+        let split = call.bytes.len();
+        call.extras_mut().splits.push(split);
         let kind = append_command::<A>(&mut call, external, &command)?;
-        call.later_kinds.push(kind);
-        needs = needs.and(external, &command);
+        call.extras_mut().later_kinds.push(kind);
     }
-    call.adds_blocks = needs.adds_blocks;
-    Ok((call, needs))
+    Ok(call)
 }
 
 /// Appends the encoded `command` to `call`, and returns its kind. A command that is too large is refused before it is
@@ -445,10 +425,11 @@ fn append_command<A: App>(
     external: Option<&ExternalData<A, A::Command>>,
     command: &A::Command,
 ) -> Result<CommandKind, Error> {
+    let position = call.splits().len();
     // Ignore a serialization error while measuring the size, since the encoding below reports the same error.
     let size = call.size() + postcard::serialized_size(command).unwrap_or(0);
     if size > COMMAND_BYTES_MAX {
-        return Err(match call.splits.len() {
+        return Err(match position {
             0 => command_too_large(size),
             fit => ErrorKind::TooLarge.saying(format_args!(
                 "only {fit} of the commands fit the limit of {COMMAND_BYTES_MAX} bytes: use several calls"
@@ -460,12 +441,14 @@ fn append_command<A: App>(
     }
     let bytes = core::mem::take(&mut call.bytes);
     let encoded = if let Some(original) = external.and_then(|data| data.original(command)) {
-        call.originals.push((call.splits.len(), original));
+        call.extras_mut().originals.push((position, original));
         append_encoded(command, bytes)
     } else {
         append_readable(command, bytes)
     };
     call.bytes = encoded.map_err(|error| ErrorKind::Invalid.saying(error))?;
+    call.adds_blocks = call.adds_blocks || external.is_some_and(|data| data.adds_blocks(command));
+    call.version = call.version.max(A::command_version(command));
     Ok(kind_of(command))
 }
 

@@ -76,7 +76,7 @@ struct OpenBatch<R> {
 }
 
 struct QueuedCommand<R> {
-    call: Box<EncodedCallCommands>,
+    call: EncodedCallCommands,
     deadline: Instant,
     /// The number of commands that were ahead of this call in the queue when it arrived.
     behind: usize,
@@ -120,7 +120,7 @@ impl<R> WriteQueue<R> {
     /// Queues a command now, or once the queue has capacity, and returns a future for its reply.
     pub(crate) fn write(
         &self,
-        call: Box<EncodedCallCommands>,
+        call: EncodedCallCommands,
         deadline: Instant,
     ) -> impl Future<Output = Result<CallReplies<R>, Error>> {
         let (caller, reply) = oneshot::channel();
@@ -279,7 +279,9 @@ impl<R> WriteQueue<R> {
         let mut first = 0;
         let open = all.open.get_mut(&batch.sequence).filter(|_| batch.boot == self.own.boot);
         for command in open.into_iter().flat_map(|open| &mut open.commands) {
-            command.call.originals.drain(..).for_each(|(index, original)| take(first + index, original));
+            for (index, original) in command.call.take_originals() {
+                take(first + index, original);
+            }
             first += command.count();
         }
     }
@@ -301,7 +303,7 @@ impl<R> WriteQueue<R> {
         overtaken.into_iter().rev().for_each(|sequence| self.withdraw(sequence));
         let mut replies = replies.into_iter();
         for mut command in open.into_iter().flat_map(|open| open.commands) {
-            let earlier = replies.by_ref().take(command.call.splits.len()).collect();
+            let earlier = replies.by_ref().take(command.call.splits().len()).collect();
             if let Some(last) = replies.next() {
                 command.respond(Ok((earlier, last)));
             }
@@ -359,7 +361,7 @@ impl<R> WriteQueue<R> {
         commands.queue.iter().for_each(|command| queued.add(command));
         commands.queued = queued;
         let sent = commands.open.values_mut().flat_map(|open| &mut open.commands);
-        let is_given_up = |command: &&mut QueuedCommand<R>| command.deadline + command.call.extra_wait <= now;
+        let is_given_up = |command: &&mut QueuedCommand<R>| command.deadline + command.call.extra_wait() <= now;
         sent.filter(is_given_up).for_each(|command| command.caller = None);
         self.capacity_freed.notify_waiters();
     }
@@ -493,12 +495,12 @@ impl<R> WriteQueueState<R> {
 }
 
 impl WriteQueueLoad {
-    const fn add<R>(&mut self, command: &QueuedCommand<R>) {
+    fn add<R>(&mut self, command: &QueuedCommand<R>) {
         self.commands += command.count();
         self.bytes += command.size();
     }
 
-    const fn remove<R>(&mut self, command: &QueuedCommand<R>) {
+    fn remove<R>(&mut self, command: &QueuedCommand<R>) {
         self.commands -= command.count();
         self.bytes -= command.size();
     }
@@ -512,12 +514,12 @@ impl<R> OpenBatch<R> {
 
 impl<R> QueuedCommand<R> {
     /// The number of the application's commands in the call.
-    const fn count(&self) -> usize {
-        self.call.splits.len() + 1
+    fn count(&self) -> usize {
+        self.call.splits().len() + 1
     }
 
     /// The approximate memory, in bytes, that this queued call takes.
-    const fn size(&self) -> usize {
+    fn size(&self) -> usize {
         self.call.size() + 128
     }
 

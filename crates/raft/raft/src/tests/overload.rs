@@ -87,7 +87,7 @@ pub(super) async fn a_batch_keeps_its_slot_until_its_outcome_is_known() {
     let request_timeout = Duration::from_secs(10);
     let writes = WriteQueue::<()>::new(own, request_timeout);
     let deadline = Instant::now() + request_timeout;
-    let mut call = Box::pin(writes.write(Box::new(EncodedCallCommands::new()), deadline));
+    let mut call = Box::pin(writes.write(EncodedCallCommands::new(), deadline));
     assert!(timeout(COST, &mut call).await.is_err());
     let mut batch = writes.begin(Instant::now(), None).unwrap();
 
@@ -223,7 +223,7 @@ async fn a_refusal_does_not_blame_the_application_for_slow_commits() {
     let own = Peer { node: NodeId(1), incarnation: Incarnation::from_bytes([1; 16]), boot: BootNonce(1) };
     let request_timeout = Duration::from_secs(10);
     let writes = WriteQueue::<()>::new(own, request_timeout);
-    let call = || Box::pin(writes.write(Box::new(EncodedCallCommands::new()), Instant::now() + request_timeout));
+    let call = || Box::pin(writes.write(EncodedCallCommands::new(), Instant::now() + request_timeout));
     for _ in 0..2 {
         let mut sent = call();
         assert!(timeout(Duration::ZERO, &mut sent).await.is_err());
