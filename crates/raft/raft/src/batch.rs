@@ -63,7 +63,7 @@ pub(crate) fn encode<'a>(
 }
 
 /// Decodes a batch into its header and an iterator over its encoded commands.
-pub(crate) fn decode(body: &[u8]) -> io::Result<(BatchHeader, impl Iterator<Item = io::Result<&[u8]>>)> {
+pub(crate) fn decode(body: &[u8]) -> io::Result<(BatchHeader, impl Iterator<Item = io::Result<&[u8]>> + Clone)> {
     let unknown = || io::Error::other("the entry has an unknown format: upgrade this member");
     let (header, mut rest) = BatchHeader::take_from(body).ok_or_else(unknown)?;
     let commands = core::iter::from_fn(move || {

@@ -166,6 +166,7 @@ impl<A: App> AppStateMachine<A> {
                 }
                 let before = commands.len();
                 let is_own = batch.node == self.writes.own.node;
+                commands.reserve(encoded.clone().count());
                 for bytes in encoded {
                     commands.push(EntryCommand { index, horizon, body, bytes: bytes?, is_own });
                 }

@@ -185,7 +185,7 @@ impl<R> WriteQueue<R> {
         let all = &mut *self.commands.lock();
         let window = all.window(now);
         let time_needed = all.admission.time_needed(&window, now);
-        let mut commands = Vec::with_capacity(all.queue.len().min(1024));
+        let mut commands = Vec::with_capacity(all.queue.len().min(window.batch).min(BATCH_BYTES_MAX / CALL_BYTES));
         let mut write_load = WriteQueueLoad::default();
         let mut kinds = CommandKindCounts::default();
         loop {
@@ -520,7 +520,7 @@ impl<R> QueuedCommand<R> {
 
     /// The approximate memory, in bytes, that this queued call takes.
     fn size(&self) -> usize {
-        self.call.size() + 128
+        self.call.size() + CALL_BYTES
     }
 
     fn is_awaited(&self) -> bool {
@@ -533,6 +533,9 @@ impl<R> QueuedCommand<R> {
         }
     }
 }
+
+/// The approximate memory that a queued call takes in addition to its commands.
+const CALL_BYTES: usize = 128;
 
 /// The maximum total size of the queued commands. Further callers wait for space.
 const QUEUED_BYTES_MAX: usize = 16 << 20;
