@@ -76,7 +76,7 @@ struct OpenBatch<R> {
 }
 
 struct QueuedCommand<R> {
-    call: Box<EncodedCallCommands>,
+    call: EncodedCallCommands,
     deadline: Instant,
     /// The number of commands that were ahead of this call in the queue when it arrived.
     behind: usize,
@@ -117,21 +117,36 @@ impl<R> WriteQueue<R> {
         Self { own, commands: Mutex::new(commands), arrived: Notify::new(), capacity_freed: Notify::new() }
     }
 
-    /// Queues a command once the queue has capacity, and waits for its reply.
-    pub(crate) async fn write(
+    /// Queues a command now, or once the queue has capacity, and returns a future for its reply.
+    pub(crate) fn write(
         &self,
-        call: Box<EncodedCallCommands>,
+        call: EncodedCallCommands,
         deadline: Instant,
-    ) -> Result<CallReplies<R>, Error> {
+    ) -> impl Future<Output = Result<CallReplies<R>, Error>> {
         let (caller, reply) = oneshot::channel();
-        let mut command = QueuedCommand { call, deadline, behind: 0, caller: Some(caller) };
-        while let Some(back) = self.push(command)? {
-            command = back;
+        let pushed = self.push(QueuedCommand { call, deadline, behind: 0, caller: Some(caller) });
+        // The rare wait for capacity is boxed, so that its timer doesn't enlarge the future of every write.
+        let pushed = pushed.map(|back| back.map(|command| Box::pin(self.push_later(command))));
+        async move {
+            let waiting = pushed?;
+            if let Some(waiting) = waiting {
+                waiting.await?;
+            }
+            reply.await.unwrap_or_else(|_| Err(ErrorKind::Unknown.saying(UNKNOWN)))
+        }
+    }
+
+    /// Waits until the full queue has capacity, and adds `command` to it.
+    async fn push_later(&self, command: QueuedCommand<R>) -> Result<(), Error> {
+        let deadline = command.deadline;
+        let mut waiting = Some(command);
+        while let Some(command) = waiting {
             timeout_at(deadline, self.capacity_freed.notified())
                 .await
                 .map_err(|_| self.commands.lock().too_late(deadline))?;
+            waiting = self.push(command)?;
         }
-        reply.await.unwrap_or_else(|_| Err(ErrorKind::Unknown.saying(UNKNOWN)))
+        Ok(())
     }
 
     /// Adds `command` to the queue, or gives it back to the caller if the queue is full.
@@ -170,7 +185,7 @@ impl<R> WriteQueue<R> {
         let all = &mut *self.commands.lock();
         let window = all.window(now);
         let time_needed = all.admission.time_needed(&window, now);
-        let mut commands = Vec::with_capacity(all.queue.len().min(1024));
+        let mut commands = Vec::with_capacity(all.queue.len().min(window.batch).min(BATCH_BYTES_MAX / CALL_BYTES));
         let mut write_load = WriteQueueLoad::default();
         let mut kinds = CommandKindCounts::default();
         loop {
@@ -264,7 +279,9 @@ impl<R> WriteQueue<R> {
         let mut first = 0;
         let open = all.open.get_mut(&batch.sequence).filter(|_| batch.boot == self.own.boot);
         for command in open.into_iter().flat_map(|open| &mut open.commands) {
-            command.call.originals.drain(..).for_each(|(index, original)| take(first + index, original));
+            for (index, original) in command.call.take_originals() {
+                take(first + index, original);
+            }
             first += command.count();
         }
     }
@@ -286,7 +303,7 @@ impl<R> WriteQueue<R> {
         overtaken.into_iter().rev().for_each(|sequence| self.withdraw(sequence));
         let mut replies = replies.into_iter();
         for mut command in open.into_iter().flat_map(|open| open.commands) {
-            let earlier = replies.by_ref().take(command.call.splits.len()).collect();
+            let earlier = replies.by_ref().take(command.call.splits().len()).collect();
             if let Some(last) = replies.next() {
                 command.respond(Ok((earlier, last)));
             }
@@ -344,7 +361,7 @@ impl<R> WriteQueue<R> {
         commands.queue.iter().for_each(|command| queued.add(command));
         commands.queued = queued;
         let sent = commands.open.values_mut().flat_map(|open| &mut open.commands);
-        let is_given_up = |command: &&mut QueuedCommand<R>| command.deadline + command.call.extra_wait <= now;
+        let is_given_up = |command: &&mut QueuedCommand<R>| command.deadline + command.call.extra_wait() <= now;
         sent.filter(is_given_up).for_each(|command| command.caller = None);
         self.capacity_freed.notify_waiters();
     }
@@ -478,12 +495,12 @@ impl<R> WriteQueueState<R> {
 }
 
 impl WriteQueueLoad {
-    const fn add<R>(&mut self, command: &QueuedCommand<R>) {
+    fn add<R>(&mut self, command: &QueuedCommand<R>) {
         self.commands += command.count();
         self.bytes += command.size();
     }
 
-    const fn remove<R>(&mut self, command: &QueuedCommand<R>) {
+    fn remove<R>(&mut self, command: &QueuedCommand<R>) {
         self.commands -= command.count();
         self.bytes -= command.size();
     }
@@ -497,13 +514,13 @@ impl<R> OpenBatch<R> {
 
 impl<R> QueuedCommand<R> {
     /// The number of the application's commands in the call.
-    const fn count(&self) -> usize {
-        self.call.splits.len() + 1
+    fn count(&self) -> usize {
+        self.call.splits().len() + 1
     }
 
     /// The approximate memory, in bytes, that this queued call takes.
-    const fn size(&self) -> usize {
-        self.call.size() + 128
+    fn size(&self) -> usize {
+        self.call.size() + CALL_BYTES
     }
 
     fn is_awaited(&self) -> bool {
@@ -516,6 +533,9 @@ impl<R> QueuedCommand<R> {
         }
     }
 }
+
+/// The approximate memory that a queued call takes in addition to its commands.
+const CALL_BYTES: usize = 128;
 
 /// The maximum total size of the queued commands. Further callers wait for space.
 const QUEUED_BYTES_MAX: usize = 16 << 20;
