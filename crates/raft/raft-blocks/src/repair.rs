@@ -40,15 +40,6 @@ impl<B: BlockStoreBackend> BlockStoreReplica<B> {
         self.owner.limit_rows(SealMoment::BetweenTransactions).map(drop)
     }
 
-    /// Flushes the blocks that a batch has stored, unless another flush is running and few blocks are unflushed. They
-    /// then stay *repaired* until a later batch or the background task flushes them.
-    ///
-    /// A flush waits for all queued writes. If every batch waited for one, all batches would end together, and the
-    /// store would be idle while the next ones are fetched.
-    pub(crate) fn flush_fetched(&self) -> io::Result<()> {
-        if self.flushing.is_locked() && !self.view().status().is_flush_due { Ok(()) } else { self.flush() }
-    }
-
     /// As [`verify_own`](Self::verify_own), but leaves out the read of a block that the store says it lacks.
     fn verify_present(&self, keys: Vec<Key>) -> io::Result<MissingBlocks> {
         let ids = parse_all::<B>(&keys)?;
@@ -145,7 +136,7 @@ impl<B: BlockStoreBackend> RepairRunner<B> {
             stored = self.fetch(missing, ticket).await?;
         }
         if stored > 0 || self.replica.view().status().must_flush {
-            self.replica.spawn(BlockStoreReplica::flush_fetched).await?;
+            self.replica.spawn(BlockStoreReplica::flush).await?;
         }
         if keys.iter().any(|key| self.is_unserved(key)) {
             // Reads are waiting for blocks that no peer supplied. Catch up with the log before failing those reads: the

@@ -35,20 +35,6 @@ pub(super) fn a_fetched_block_is_missing_until_it_is_flushed() {
     assert_eq!(blocks.missing_blocks(), Some(0));
 }
 
-#[test]
-fn a_batch_does_not_wait_for_a_running_flush_and_its_blocks_stay_missing_until_the_next() {
-    let (blocks, _) = with_list();
-    let keys = vec![Key::new(&cid(1).to_bytes())];
-    let response = with([1]).0.0.respond(&postcard::to_vec(&keys).unwrap());
-    assert_eq!(blocks.0.store_response(&keys, &response).unwrap().stored, 1);
-    let running_flush = blocks.0.flushing.lock();
-    blocks.0.flush_fetched().unwrap();
-    assert_eq!(blocks.missing_blocks(), Some(1));
-    drop(running_flush);
-    blocks.0.flush_fetched().unwrap();
-    assert_eq!(blocks.missing_blocks(), Some(0));
-}
-
 /// A second sync may succeed although the first has lost its writes.
 #[test]
 fn no_flush_follows_one_that_has_panicked() {
