@@ -15,7 +15,7 @@ use crate::store::FileLog;
 #[test]
 fn a_call_takes_one_write_and_one_sync_of_a_segment_and_copies_no_body() {
     let (disk, mut log) = two_groups(1 << 30);
-    let batches = vec![batch(BUSY, BIRTH, Term(1), 100_000), batch(IDLE, BIRTH, Term(1), 100)];
+    let batches = vec![batch(BUSY, BIRTH, Term(1), 200_000), batch(IDLE, BIRTH, Term(1), 100)];
     let body = batches[0].entries[2].body.as_ptr().addr();
     let syncs = log.totals().syncs;
     log.persist(batches).unwrap();
