@@ -41,10 +41,10 @@ fn check_twice(limits: Limits, seeds: Range<u64>, batch: usize, marks: &[Coverag
         marks.retain(|mark| sum.coverage.count(*mark) == 0);
         faults.retain(|fault| sum.struck[*fault as usize] == 0);
         if marks.is_empty() && faults.is_empty() {
-            return;
+            break;
         }
     }
-    panic!("the seeds {seeds:?} miss the situations {marks:?} and the faults {faults:?}");
+    assert!(marks.is_empty() && faults.is_empty(), "the seeds {seeds:?} miss {marks:?} and the faults {faults:?}");
 }
 
 #[test]
